@@ -8,11 +8,14 @@ readonly output=artifacts/native/pinyon-server
 
 usage() {
     cat <<TEXT
-Usage: ./build.sh native
+Usage: ./build.sh native [-p:PinyonSql=false]
+       ./build.sh packages
 
 Publishes pinyon-server as one native executable, which needs no .NET, to
 $output, and prints its size. It takes a minute or two, and a C compiler
-(clang or gcc) with the headers of zlib.
+(clang or gcc) with the headers of zlib. -p:PinyonSql=false leaves the database
+drivers out, for a smaller file. "packages" only fetches what the build needs,
+so that it works without a network.
 TEXT
 }
 
@@ -25,13 +28,19 @@ native() {
     dotnet publish src/Pinyon.Server -c Release --use-current-runtime --nologo -v quiet -nodeReuse:false \
         -p:PublishAot=true -p:IlcFoldIdenticalMethodBodies=true -p:Http3Support=false -p:UseSharedCompilation=false \
         --artifacts-path artifacts/native/build \
-        -o artifacts/native/publish
+        -o artifacts/native/publish "$@"
     mv artifacts/native/publish/pinyon-server "$output"
     echo "$output: $(($(stat -c %s "$output") >> 10)) KB"
 }
 
+packages() {
+    dotnet restore src/Pinyon.Server --use-current-runtime -v quiet -nodeReuse:false -p:PublishAot=true \
+        -p:SelfContained=true --artifacts-path artifacts/native/build
+}
+
 case ${1-} in
-    native) native ;;
+    native) native "${@:2}" ;;
+    packages) packages ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;
 esac

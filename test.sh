@@ -5,6 +5,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 readonly results=artifacts/test-results tools=artifacts/test-tools
+# Pinyon.Deploy.Tests leaves the executable of its image here, so that it is compiled only once.
+readonly from_image=artifacts/native/image/pinyon-server
 
 usage() {
     cat <<'TEXT'
@@ -28,13 +30,57 @@ TEXT
 # The Debian packages that the tests would miss.
 missing_packages() {
     command -v curl >/dev/null || echo curl
+    command -v ip >/dev/null || echo iproute2
+    command -v openssl >/dev/null || echo openssl
+    command -v tmux >/dev/null || echo tmux
+    command -v chromium >/dev/null || echo chromium
     command -v python3 >/dev/null || echo python3
     command -v etcd >/dev/null || echo etcd-server
     command -v etcdctl >/dev/null || echo etcd-client
+    [[ -x /usr/bin/redis-server ]] || echo redis-server
+    command -v sqlite3 >/dev/null || echo sqlite3
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || echo postgresql
+    [[ -x /usr/sbin/mariadbd ]] || echo mariadb-server-core
+    command -v my_print_defaults >/dev/null || echo mariadb-client-core
     command -v clang >/dev/null || command -v gcc >/dev/null || echo gcc libc6-dev
     [[ -e /usr/include/zlib.h ]] || echo zlib1g-dev
     imports python3 grpc || imports /usr/bin/python3 grpc || echo python3-grpcio
     imports python3 grpc_tools || imports /usr/bin/python3 grpc_tools || echo python3-grpc-tools
+}
+
+# What only Pinyon.Deploy.Tests would miss.
+missing_container_packages() {
+    command -v podman >/dev/null || echo podman
+    command -v runc >/dev/null || echo runc
+    [[ -e /usr/lib/podman/netavark ]] || echo netavark
+    [[ -e /usr/lib/podman/aardvark-dns ]] || echo aardvark-dns
+    command -v iptables >/dev/null || echo iptables
+    command -v gcc >/dev/null || echo gcc
+    command -v systemd-analyze >/dev/null || echo systemd
+}
+
+# Debian has neither Helm nor a current Compose.
+install_deploy_tools() {
+    local prefix=$PWD/$tools/deploy log=$results/micromamba.log
+    if [[ ! -x $prefix/bin/helm ]] && command -v micromamba >/dev/null; then
+        echo "Installing Helm, Compose and the API server of Kubernetes"
+        micromamba create --yes --prefix "$prefix" --channel conda-forge docker-cli=28.3.1 docker-compose=5.5.1 \
+            kubernetes-helm=4.2.0 kubernetes-client=1.34.3 kubernetes-server=1.34.3 >"$log" 2>&1 </dev/null ||
+            echo "Could not install them; see $log"
+    fi
+    export PATH="$prefix/bin:$PATH"
+}
+
+# Only unpacked: installing Debian's package would start a Prometheus server.
+unpack_promtool() {
+    local folder=$PWD/$tools/prometheus log=$results/promtool.log
+    export PATH="$PATH:$folder/usr/bin"
+    if command -v promtool >/dev/null || ! command -v apt-get >/dev/null; then
+        return
+    fi
+    mkdir -p "$folder"
+    (cd "$folder" && { apt-get download promtool || apt-get download prometheus; } && dpkg-deb --extract ./*.deb .) \
+        >"$log" 2>&1 </dev/null || echo "Could not unpack promtool; see $log"
 }
 
 imports() {
@@ -53,7 +99,7 @@ choose_python() {
 # Without root, apt or a network the tests still run: those that miss something skip and say so.
 install_what_tests_need() {
     local packages log=$results/apt.log
-    packages=$(missing_packages | xargs)
+    packages=$({ missing_packages; [[ $1 != *Deploy* ]] || missing_container_packages; } | xargs)
     if [[ -z $packages ]]; then
         return
     fi
@@ -68,12 +114,16 @@ install_what_tests_need() {
         echo "Could not install $packages; see $log"
 }
 
+# One compiler for all projects is much faster. It is this run's own, and ends with the build.
+# Without profile-guided optimization of its own code it needs a fifth less processor time.
 build() {
     echo "Building"
-    local began=$SECONDS log=$results/build.log
-    if ! dotnet build Pinyon.slnx -c Release --nologo -v quiet -nodeReuse:false \
-        -p:UseSharedCompilation=false >"$log" 2>&1
-    then
+    local began=$SECONDS log=$results/build.log compiler=pinyon-$$ code=0
+    DOTNET_TieredPGO=0 dotnet build Pinyon.slnx -c Release --nologo -v quiet -nodeReuse:false \
+        -p:UseSharedCompilation=true -p:SharedCompilationId=$compiler >"$log" 2>&1 || code=$?
+    dotnet "$(dotnet msbuild src/Pinyon -getProperty:RoslynTargetsPath)/bincore/VBCSCompiler.dll" \
+        -shutdown -pipename:$compiler || true
+    if ((code != 0)); then
         cat "$log"
         return 1
     fi
@@ -86,7 +136,7 @@ projects() {
     for path in tests/*.Tests; do
         name=${path#tests/}
         case $name in
-            *Cluster* | *Etcd* | *Hostile*) weight=4 ;;
+            *Cluster* | *Deploy* | *Etcd* | *Hostile*) weight=4 ;;
             *Simulation*) weight=3 ;;
             *Peering* | *Server* | *AspNetCore*) weight=2 ;;
             *) weight=1 ;;
@@ -155,8 +205,9 @@ run_native() {
         echo "native: skipped, there is no C compiler"
         return
     fi
-    echo "Building the native executable"
-    if ! ./build.sh native >"$log" 2>&1; then
+    if [[ -x $from_image ]]; then
+        cp "$from_image" artifacts/native/pinyon-server
+    elif echo "Building the native executable" && ! ./build.sh native >"$log" 2>&1; then
         cat "$log"
         failed=$((failed + 1))
         return
@@ -177,7 +228,10 @@ main() {
     fi
 
     mkdir -p "$results"
-    install_what_tests_need
+    rm -f "$from_image"
+    install_what_tests_need "$selected"
+    [[ $selected != *Deploy* ]] || install_deploy_tools
+    [[ $selected != *Cluster* ]] || unpack_promtool
     choose_python
     if build; then
         for name in $selected; do

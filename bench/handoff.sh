@@ -31,7 +31,8 @@ trap clean_up EXIT
 
 start() {   # number of the node
     "${server[@]}" --name "node$1" --http "$((HTTP_BASE + $1))" \
-        --peer "$((PEER_BASE + $1))" --join "127.0.0.1:$((PEER_BASE + 1))" --memory "$MEMORY" >"$scratch/node$1" 2>&1 &
+        --peer-listen "$((PEER_BASE + $1))" --join "127.0.0.1:$((PEER_BASE + 1))" --memory "$MEMORY" \
+        >"$scratch/node$1" 2>&1 &
     pids[$1]=$!
     until curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/healthz" >/dev/null; do sleep 0.05; done
 }
@@ -45,7 +46,7 @@ load() {   # what to call it, seconds, more options
     grep -E '^(requests|items|latency|errors)' "$scratch/$name" || cat "$scratch/$name"
 }
 statistic() {   # number of the node, name
-    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\":[0-9]*" | head -1 | cut -d: -f2
+    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\": [0-9]*" | head -1 | cut -d' ' -f2
 }
 milliseconds() { echo $(($(date +%s%N) / 1000000)); }
 

@@ -56,7 +56,7 @@ start_nodes() {
     for ((i = 0; i < $1; i++)); do static+="${static:+,}node$i=127.0.0.1:$((PEER_BASE + i))"; done
     for ((i = 0; i < $1; i++)); do
         dotnet src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll --name "node$i" --http "$((HTTP_BASE + i))" \
-            --peer "$((PEER_BASE + i))" --static "$static" >"$scratch/log" 2>&1 &
+            --peer-listen "$((PEER_BASE + i))" --static "$static" >"$scratch/log" 2>&1 &
         pids+=($!)
         await $((HTTP_BASE + i))
     done

@@ -75,7 +75,8 @@ start_nodes() {
             fail "another process answers on port $((HTTP_BASE + i))"
         fi
         dotnet src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll --name "node$i" \
-            --http "$((HTTP_BASE + i))" --peer "$((PEER_BASE + i))" --static "$static" >"$scratch/node$i.log" 2>&1 &
+            --http "$((HTTP_BASE + i))" --peer-listen "$((PEER_BASE + i))" --static "$static" \
+            >"$scratch/node$i.log" 2>&1 &
         pids+=($!)
     done
     for ((i = 0; i < count; i++)); do

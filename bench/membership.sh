@@ -50,7 +50,7 @@ start() {   # number of the node, more options; does not wait for it
     local number=$1
     shift
     enter "$number"
-    "${via[@]}" "${server[@]}" --name "node$number" --http "$((HTTP + number))" --peer "$(seeds "$number")" \
+    "${via[@]}" "${server[@]}" --name "node$number" --http "$((HTTP + number))" --peer-listen "$(seeds "$number")" \
         --insecure-peers on --memory 64MB "$@" >>"$scratch/node$number" 2>&1 &
     pids[$number]=$!
 }

@@ -33,7 +33,7 @@ median() { sort -g | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 start() {
     local port=$1 began=${EPOCHREALTIME/./}
     shift
-    "$@" --name "node$port" --http "$port" --peer "$((PEER_BASE + port - NATIVE_PORT))" --memory 64MB \
+    "$@" --name "node$port" --http "$port" --peer-listen "$((PEER_BASE + port - NATIVE_PORT))" --memory 64MB \
         >"$scratch/log" 2>&1 &
     pids+=($!)
     until (exec 3<>"/dev/tcp/127.0.0.1/$port"; printf 'GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n' >&3; read -r _ <&3) \

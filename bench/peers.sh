@@ -60,7 +60,7 @@ start_node() {
     local deadline=$((SECONDS + READY_SECONDS))
     ! answers "$HTTP_PORT" || fail "another process answers on port $HTTP_PORT"
     dotnet src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll --name node0 --http "$HTTP_PORT" \
-        --peer "$PEER_PORT" --static "node0=127.0.0.1:$PEER_PORT,load=127.0.0.1:1" --demo \
+        --peer-listen "$PEER_PORT" --static "node0=127.0.0.1:$PEER_PORT,load=127.0.0.1:1" --demo \
         "${node_secret[@]}" >"$scratch/node.log" 2>&1 &
     node=$!
     until answers "$HTTP_PORT"; do

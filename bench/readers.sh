@@ -41,7 +41,7 @@ trap 'exit 143' TERM
 start_node() {
     local deadline=$((SECONDS + READY_SECONDS)) port=$((HTTP_BASE + $1))
     dotnet src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll --name "node$1" --http "$port" --memory 1GB \
-        --peer "$((PEER_BASE + $1))" --static "node0=127.0.0.1:$PEER_BASE,node1=127.0.0.1:$((PEER_BASE + 1))" \
+        --peer-listen "$((PEER_BASE + $1))" --static "node0=127.0.0.1:$PEER_BASE,node1=127.0.0.1:$((PEER_BASE + 1))" \
         >"$scratch/node$1.log" 2>&1 &
     nodes+=($!)
     until curl -fs -o /dev/null "http://127.0.0.1:$port/healthz"; do

@@ -28,6 +28,12 @@ switch (args.FirstOrDefault())
     case "observation":
         await ObservationBench.RunAsync(Number(1, 50), Number(2, 200), withListener: !args.Contains("--quiet"));
         return 0;
+    case "second-level":
+        await SecondLevelBench.RunAsync(Number(1, 9), Number(2, 100));
+        return 0;
+    case SecondLevelBench.ChildCommand:
+        await SecondLevelBench.RunChildAsync(args[1..]);
+        return 0;
     case "bare":
         await BareKestrel.RunAsync(Number(1, 19900));
         return 0;
@@ -37,6 +43,7 @@ switch (args.FirstOrDefault())
     default:
         Console.Error.WriteLine(
             "Usage: Pinyon.Benchmarks speed [POLICY] [--short] | group | overhead | churn [SECONDS] | pauses [SECONDS]"
+            + " | second-level [ROUNDS] [BYTES]"
             + " | cluster [ROUNDS] [SECONDS] [CALLERS] | observation [ROUNDS] [MILLISECONDS] [--quiet] | bare [PORT]");
         return 2;
 }

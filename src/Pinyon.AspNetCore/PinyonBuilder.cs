@@ -3,6 +3,8 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.AspNetCore;
 
@@ -37,6 +39,7 @@ public sealed class PinyonBuilder
     public PinyonBuilder Bind(IConfiguration section)
     {
         ArgumentNullException.ThrowIfNull(section);
+        Options.PostConfigure(static options => options.GroupsInCode ??= options.Groups.Count);
         Options.PostConfigure(options => PinyonSection.Read(section, options));
         return this;
     }

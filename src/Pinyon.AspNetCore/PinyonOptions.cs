@@ -1,4 +1,7 @@
 using System.Net;
+using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Directories;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Peering;
@@ -38,20 +41,33 @@ public sealed class PinyonOptions
     public IList<HostPort> Join { get; } = [];
 
     /// <summary>
+    /// A DNS name with an address for each member, and the port at which all of them listen. Null, the default: none.
+    /// </summary>
+    public HostPort? Dns { get; set; }
+
+    /// <summary>
+    /// Whether the instances on this machine form a cluster over loopback: those of this application, or those with the
+    /// same <see cref="Cluster"/> if that is set. Null, the default: in the Development environment, unless other
+    /// options say where members or this node are, or a test hosts the application.
+    /// </summary>
+    public bool? JoinLocal { get; set; }
+
+    /// <summary>
     /// The name of the cluster, for members that find each other; default <c>pinyon</c>. Those of another name are not
     /// heard.
     /// </summary>
     public string Cluster { get; set; } = new GossipOptions { Self = null! }.Cluster;
 
     /// <summary>
-    /// Where the others reach this node, if they find each other by gossip. Null, the default: at
-    /// <see cref="PeerEndPoint"/>.
+    /// Where the others reach this node, unless a list says it. Null, the default: at <see cref="PeerEndPoint"/>, or
+    /// else at the machine's only IPv4 address.
     /// </summary>
     public HostPort? Advertise { get; set; }
 
     /// <summary>
     /// This node's share of the keys against the others', 0 to <see cref="Member.MaxWeight"/>, if members find each
-    /// other by gossip; default 1. With 0 it owns none: it keeps hot copies, and moves no entry when it comes and goes.
+    /// other by gossip or etcd; default 1. With 0 it owns none: it keeps hot copies, and moves no entry when it comes
+    /// and goes.
     /// </summary>
     public int Weight { get; set; } = 1;
 
@@ -103,11 +119,20 @@ public sealed class PinyonOptions
     /// </summary>
     public TimeSpan HandoffTime { get; set; } = TimeSpan.FromSeconds(30);
 
+    /// <inheritdoc cref="PinyonNodeOptions.HandoffBytesPerSecond"/>
+    public long HandoffBytesPerSecond { get; set; }
+
     /// <summary>The groups, with the same names on every member. None, the default: <c>default</c>.</summary>
     public IList<GroupOptions> Groups { get; } = [];
 
-    /// <summary>What is wrong with a section of the configuration that was read into these options.</summary>
+    /// <summary>What is wrong with the sections and texts that were read into these options.</summary>
     internal List<string> SectionFaults { get; } = [];
+
+    /// <summary>The options of the node's HybridCaches, by the names of their groups.</summary>
+    internal Dictionary<string, PinyonHybridCacheOptions> HybridCaches { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>How many groups there were before a section was read; null: none was read.</summary>
+    internal int? GroupsInCode { get; set; }
 
     /// <summary>How sentences about these options name them.</summary>
     internal OptionWords Words { get; set; } = OptionWords.OfCode;
@@ -118,18 +143,28 @@ public sealed class PinyonOptions
     /// <summary>Whether the node takes its slots over when the host starts, and gives them away when it ends.</summary>
     internal bool HandsOver { get; set; } = true;
 
+    /// <summary>Whether a node that owns nothing refuses to start if the owners lack one of its groups.</summary>
+    internal bool ChecksGroups { get; set; } = true;
+
+    /// <summary>The settings of etcd; null: the application does not have its package.</summary>
+    internal IMemberDirectory? Etcd { get; set; }
+
+    /// <summary>Lists the addresses of this machine.</summary>
+    internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
+
+    /// <summary>Where this node asks for the members: its seeds, the DNS name, or etcd.</summary>
+    internal HostPort[] Contacts => Dns is { } name ? [name] : [.. Join, .. Etcd?.Addresses ?? []];
+
+    internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
+
     /// <summary>Whether other members may be there.</summary>
-    internal bool HasPeers => Members.Count > 1 || Membership is not null || Join.Count > 0;
+    internal bool HasPeers => Members.Count > 1 || Membership is not null || Contacts.Length > 0;
 
-    /// <summary>Whether members find each other by gossip: there is no list, and others can reach this node.</summary>
-    internal bool Gossips =>
-        Members.Count == 0 && Membership is null && (Join.Count > 0 || PeerEndPoint is { Port: > 0 });
+    /// <summary>Whether members find each other: there is no list, and others can reach this node.</summary>
+    internal bool FindsMembers =>
+        Members.Count == 0 && Membership is null && (Contacts.Length > 0 || PeerEndPoint is { Port: > 0 });
 
-    /// <summary>Where the others reach this node, if it gossips.</summary>
-    internal HostPort Advertised => Advertise
-        ?? new HostPort(PeerEndPoint?.Address.ToString() ?? IPAddress.Loopback.ToString(), OwnPort);
-
-    private int OwnPort => PeerEndPoint is { Port: > 0 } endpoint ? endpoint.Port : UsualPort;
+    internal int OwnPort => PeerEndPoint is { Port: > 0 } endpoint ? endpoint.Port : Dns?.Port ?? UsualPort;
 
     /// <summary>Adds a group, or changes one that is there.</summary>
     /// <param name="name">Its name.</param>
@@ -144,6 +179,12 @@ public sealed class PinyonOptions
         return this;
     }
 
+    /// <summary>How this node proves that it is a member; null: it does not.</summary>
+    internal PeerIdentity? CreateIdentity(ILoggerFactory loggers, TimeProvider time) =>
+        PeerSecretFile is { } secret ? PeerIdentity.FromSecret(Name, secret, loggers, time)
+        : PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time)
+        : null;
+
     /// <summary>The members as a source: the list, or this node alone.</summary>
     internal IMembership ListedMembers() =>
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
@@ -156,6 +197,7 @@ public sealed class PinyonOptions
         Transport = transport,
         MemoryBytes = MemoryBytes,
         RequestTimeout = RequestTimeout,
+        HandoffBytesPerSecond = HandoffBytesPerSecond,
         Groups = Groups.Count > 0 ? [.. Groups] : _defaults.Groups,
     };
 }

@@ -2,6 +2,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore;
@@ -22,8 +24,21 @@ public static class PinyonServices
         return host.Services.AddPinyon(configure ?? (_ => { })).Bind(host.Configuration.GetSection(Section));
     }
 
+    /// <summary>Adds one of several nodes, configured by the section <c>Pinyon:Caches:KEY</c>.</summary>
+    /// <param name="host">The application, with or without a web server.</param>
+    /// <param name="key">The key of the node's services.</param>
+    /// <param name="configure">What differs from the defaults; the configuration wins over it.</param>
+    public static PinyonBuilder AddPinyon(
+        this IHostApplicationBuilder host, string key, Action<PinyonOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(host);
+        return host.Services.AddPinyon(key, configure ?? (_ => { }))
+            .Bind(host.Configuration.GetSection($"{Section}:{PinyonSection.CachesKey}:{key}"));
+    }
+
     /// <summary>Adds the application's node: the services <see cref="PinyonNode"/>, and <see cref="Group"/> by its
     /// name as key.</summary>
+    /// <remarks>It reads no configuration unless you call <see cref="PinyonBuilder.Bind"/>.</remarks>
     public static PinyonBuilder AddPinyon(this IServiceCollection services, Action<PinyonOptions> configure) =>
         Add(services, key: null, configure);
 
@@ -47,7 +62,7 @@ public static class PinyonServices
         ArgumentNullException.ThrowIfNull(configure);
         var builder = new PinyonBuilder(services, key);
         builder.Configure(configure);
-        if (services.Any(service => service.ServiceType == typeof(PeerMapping) && Equals(service.ServiceKey, key)))
+        if (services.Any(service => service.ServiceType == typeof(NodeSetup) && Equals(service.ServiceKey, key)))
         {
             return builder;   // the same node, configured in two places
         }
@@ -56,7 +71,9 @@ public static class PinyonServices
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
         services.TryAddKeyedSingleton(KeyedService.AnyKey, static (provider, name) => GroupOf(provider, (string)name!));
-        services.AddKeyedSingleton(key, static (_, _) => new PeerMapping());
+        services.AddSingleton(new NodeKey(key));
+        services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) => NodeParts.CreateDirectory(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) =>
             NodeParts.CreatePeeringOptions(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) =>
@@ -65,8 +82,7 @@ public static class PinyonServices
         services.AddKeyedSingleton(key, static (provider, name) => NodeParts.CreateNode(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) => NodeParts.CreatePort(provider, (string?)name));
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<PeerPort>(key));
-        builder.Options.ValidateOnStart();
-        return builder;
+        return builder.Configure(static options => options.MachineAddresses = OwnAddress.OfInterfaces);
     }
 
     private static Group GroupOf(IServiceProvider provider, string name)

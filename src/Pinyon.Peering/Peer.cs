@@ -127,7 +127,7 @@ internal sealed class Peer : IPeer
         }
     }
 
-    /// <inheritdoc cref="ParkedFetch"/>
+    /// <inheritdoc cref="LaneClient.ParkedFetch"/>
     private async ValueTask<PeerReply> FetchAsync(
         ulong ticket, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {

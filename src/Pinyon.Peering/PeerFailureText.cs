@@ -43,6 +43,8 @@ internal static class PeerFailureText
     /// <summary>Says why a connection failed, as the end of a sentence.</summary>
     public static string Describe(Exception fault)
     {
+        if (fault is SocketException { SocketErrorCode: SocketError.TryAgain }) return "the host name does not resolve";
+
         // The code's own text: that of the exception may add the address, which the sentence has already.
         string words = fault is SocketException socket
             ? new SocketException((int)socket.SocketErrorCode).Message

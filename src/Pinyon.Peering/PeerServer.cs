@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
@@ -106,10 +107,13 @@ public sealed class PeerServer : IAsyncDisposable
     /// <summary>Lists the members, for whose addresses places are kept if there is no identity.</summary>
     internal Func<IEnumerable<Member>> Members { get; init; } = static () => [];
 
+    /// <summary>A socket that listens at the endpoint already; null: the start makes one.</summary>
+    internal Socket? Listener { get; init; }
+
     /// <summary>Begins to listen.</summary>
     /// <exception cref="IOException">The address is in use.</exception>
     /// <exception cref="InvalidOperationException">
-    /// Others than members could connect, and neither <see cref="PeeringOptions.Identity"/> nor
+    /// Non-members could connect, and neither <see cref="PeeringOptions.Identity"/> nor
     /// <see cref="PeeringOptions.InsecurePeers"/> is set.
     /// </exception>
     public Task StartAsync(CancellationToken cancellationToken = default)
@@ -205,7 +209,8 @@ public sealed class PeerServer : IAsyncDisposable
         public ValueTask<IConnectionListener> BindAsync(
             EndPoint endpoint, CancellationToken cancellationToken = default)
         {
-            var door = new PeerDoor((IPEndPoint)endpoint, server._port, server._options, server.IsMember);
+            var door = new PeerDoor(
+                (IPEndPoint)endpoint, server._port, server._options, server.IsMember, server.Listener);
             server._door = door;
             server.EndPoint = (IPEndPoint)door.EndPoint;
             return new(door);

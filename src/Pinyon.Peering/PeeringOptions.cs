@@ -39,7 +39,7 @@ public sealed record PeeringOptions
     /// <summary>
     /// Connections of each kind that the port of members has open at once: lanes, those for large messages, and new
     /// ones; default 1,000. Members have a few each. Higher serves larger clusters, at the expense of file descriptors
-    /// and threads that others than members can take.
+    /// and threads that non-members can take.
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 

@@ -1,61 +1,66 @@
-using System.Collections.Frozen;
 using Pinyon.Server.Access;
-using Pinyon.Server.Admin;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server;
 
-/// <summary>
-/// Every HTTP dialect of a node. A new one is a file that implements <see cref="IHttpApi"/>, and a line in this table.
-/// </summary>
-/// <param name="node">The node.</param>
-/// <param name="keyspaces">Its groups by name.</param>
-/// <param name="clients">What its clients hold.</param>
-/// <param name="longAnswer">Sends long values.</param>
-/// <param name="access">Knows what each request may do.</param>
-/// <param name="lifetime">The process.</param>
-internal sealed class HttpDialects(
-    PinyonNode node,
-    FrozenDictionary<string, Keyspace> keyspaces,
-    ClientLimits clients,
-    LongAnswer longAnswer,
-    ClientAccess access,
-    IHostApplicationLifetime lifetime)
+/// <summary>Every HTTP path of a node. A new dialect is a file in Http/, and its lines in this table.</summary>
+/// <remarks>
+/// One rule: a path of this table is ours, exactly as the client sends it; every other path belongs to the dialect at
+/// the root. docs/protocols/http.md lists them. GET and HEAD need the right to read and the other methods the right to
+/// write, unless a line says otherwise.
+/// </remarks>
+internal sealed class HttpDialects
 {
-    private const string OtherMembers =
-        "Other nodes have used another list of members for 10 s. Reads can be stale: give every node the same list.";
+    private static readonly RequestFault NotTheApi = RequestFault.Missing("This port answers only /api?key={key}.");
 
-    // The first line that matches a path answers it, so what stands above another hides keys of that name from it.
-    // A line is for clients unless it says otherwise: GET and HEAD need the right to read, the other methods to write.
+    public HttpDialects(
+        DialectOptions options,
+        IReadOnlyDictionary<string, Keyspace> keyspaces,
+        MemberList members,
+        OperatorRoutes operators,
+        RequestBodies bodies,
+        LongAnswer longAnswer)
+    {
+        (Keyspace usual, Keyspace api) = (keyspaces[PinyonNodeOptions.DefaultGroup], keyspaces[options.ApiGroup]);
+        var sdcs = new SdcsApi(usual, bodies, longAnswer);
+        var gee = new GeecacheApi(api, keyspaces, longAnswer);
+        var python = new PythonCacheApi(keyspaces, longAnswer);
+        var documents = new DocumentsApi(usual, bodies, longAnswer);
+        var spring = new SpringcacheApi(api, members, bodies, longAnswer);
+        HttpRoute geeApi = new("api", gee.GetByQueryAsync) { IsReadOnly = true };
+        HttpRoute[] routes =
+        [
+            .. operators.All,
+            new("sdcs", sdcs.AnswerAsync),
+            new("sdcs/", sdcs.AnswerAsync),
+            .. AlsoUnder("gee/", geeApi, new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true }),
+            new("cache/", python.GetAsync) { IsReadOnly = true },
+            new("documents", documents.AnswerAsync),
+            new("documents/", documents.AnswerAsync),
+            .. AlsoUnder(
+                "spring/",
+                new("api/get", spring.GetAsync) { IsReadOnly = true },
+                new("api/set", spring.SetAsync) { Audience = Audience.Writers },
+                new("setpeer", spring.SetPeerAsync) { Audience = Audience.Writers }),
+            new(options.GeecachePath, gee.GetByPathAsync) { IsReadOnly = true },
+            new(options.PythonPath, python.GetAsync) { IsReadOnly = true },
+            options.Root is RootApi.Sdcs ? new("", sdcs.AnswerAsync) : new("", documents.AnswerAsync),
+        ];
+        Routes = [.. routes.DistinctBy(route => route.Path)];
+        ApiPortRoutes = [geeApi, new("", context => Replies.FaultAsync(context, NotTheApi))];
+    }
 
-    /// <summary>The table.</summary>
-    public HttpRoute[] Routes() =>
-    [
-        new("healthz", new HealthApi(Health, access), IsReadOnly: true, Audience.Everybody),
-        new("statz", new StatisticsApi(Statistics), IsReadOnly: true, Audience.Operators),
-        new("explainz/", new ExplainApi(keyspaces), IsReadOnly: true, Audience.Operators),
-        new("leavez", new LeaveApi(access, lifetime), Audience: Audience.Operators),
-        new("_geecache/", new GeecacheApi(keyspaces, longAnswer), IsReadOnly: true),
-        new("sdcs/", Sdcs()),
-        new("", Sdcs()),   // all other paths are its keys
-    ];
+    /// <summary>The first that matches answers; the last one matches every path.</summary>
+    public HttpRoute[] Routes { get; }
 
-    private SdcsApi Sdcs() => new(keyspaces[PinyonNodeOptions.DefaultGroup], clients.Bodies, longAnswer);
+    /// <summary>The same for the port that has only the API of GeeCache.</summary>
+    public HttpRoute[] ApiPortRoutes { get; }
 
-    private HealthReport Health() => new(
-        "ready",
-        node.Self.Name,
-        node.Members.Length,
-        $"{node.Ring:x16}",
-        node.DisagreesOnMembers ? OtherMembers : null);
-
-    private StatisticsReport Statistics() => new(
-        node.Statistics,
-        keyspaces.ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
-        new ClientStatistics(
-            clients.Connections.Count,
-            clients.Connections.Ended,
-            clients.Connections.Refused,
-            clients.Bodies.Reserved));
+    private static HttpRoute[] AlsoUnder(string prefix, params HttpRoute[] routes) =>
+        [.. routes, .. routes.Select(route => route with { Path = prefix + route.Path })];
 }

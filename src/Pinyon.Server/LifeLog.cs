@@ -12,7 +12,12 @@ internal sealed partial class LifeLog(
     // A short category: with the name of a node before them, these lines fit 100 columns.
     private readonly ILogger _logger = loggers.CreateLogger("Pinyon");
 
-    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (options.Translation is { } translation) LogTranslation(_logger, translation);
+        foreach (string warning in options.Warnings) LogWarning(_logger, warning);
+        return Task.CompletedTask;
+    }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -23,12 +28,13 @@ internal sealed partial class LifeLog(
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
-        if (options.HttpSecurity.TokensFile is not null && !isEncrypted && !IPAddress.IsLoopback(options.Http.Address))
+        BindAddress open = IPAddress.IsLoopback(options.Http.Address) ? options.ApiPort ?? options.Http : options.Http;
+        if (options.HttpSecurity.TokensFile is not null && !isEncrypted && !IPAddress.IsLoopback(open.Address))
         {
-            LogOpenTokens(_logger, options.Http, Settings.HttpCert.Flag, Settings.HttpKey.Flag);
+            LogOpenTokens(_logger, open, Settings.HttpCert.Flag, Settings.HttpKey.Flag);
         }
 
-        if (options.ConnectionsWarning is { } warning) LogLowered(_logger, warning);
+        if (options.ApiPort is { } api) LogApiPort(_logger, api);
         LogMembers(_logger, node.Members.Length, node.Ring, options.MemoryBytes >> 20);
         return Task.CompletedTask;
     }
@@ -53,7 +59,13 @@ internal sealed partial class LifeLog(
     private static partial void LogMembers(ILogger logger, int members, ulong ring, long megaBytes);
 
     [LoggerMessage(5, LogLevel.Warning, "{Warning}")]
-    private static partial void LogLowered(ILogger logger, string warning);
+    private static partial void LogWarning(ILogger logger, string warning);
+
+    [LoggerMessage(7, LogLevel.Information, "{Translation}")]
+    private static partial void LogTranslation(ILogger logger, string translation);
+
+    [LoggerMessage(8, LogLevel.Information, "/api?key= is also at {Api}")]
+    private static partial void LogApiPort(ILogger logger, BindAddress api);
 
     [LoggerMessage(6, LogLevel.Warning,
         "Clients send their tokens to {Http} unencrypted, and everyone on the way can use them. Give this node a "

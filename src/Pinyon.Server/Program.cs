@@ -1,7 +1,11 @@
 using Pinyon.Server;
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Supervision;
 
 OpenFileLimit.Raise();
+
+// .NET looks for certificates in the user's home directory, and throws for a service's user that has none.
+if (Environment.GetEnvironmentVariable("HOME") is null or "") Environment.SetEnvironmentVariable("HOME", "/");
 ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(args));
 if (configuration.Text is { } text)
 {
@@ -10,16 +14,26 @@ if (configuration.Text is { } text)
     return ExitCodes.Ok;
 }
 
+if (configuration.Health is { } health)
+{
+    return await HealthProbe.AskAsync(health, Console.Out) ? ExitCodes.Ok : ExitCodes.NotReady;
+}
+
 if (configuration.Options is not { } options)
 {
     return Refuse(configuration.Faults);
 }
 
+if (options.OnlyChecks)
+{
+    return await LoaderCheck.PrintAsync(options, Console.Out, TimeProvider.System);
+}
+
 try
 {
     await using WebApplication app = ServerHost.Build(options);
-    await ServerHost.RunAsync(app, options);
-    return ExitCodes.Ok;
+    using var systemd = SystemdNotifier.Start(app.Lifetime, app.Logger);
+    return await ServerHost.RunAsync(app, options);
 }
 catch (Exception exception) when (StartFaults.Of(exception).Count > 0)
 {

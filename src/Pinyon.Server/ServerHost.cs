@@ -1,5 +1,7 @@
 using System.Collections.Frozen;
+using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging.Console;
 using Pinyon.AspNetCore;
 using Pinyon.Etcd;
 using Pinyon.Membership;
@@ -7,9 +9,14 @@ using Pinyon.Membership.Dns;
 using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Logging;
 using Pinyon.Server.Membership;
+using Pinyon.Server.Shell;
+using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
 
@@ -41,44 +48,79 @@ internal static class ServerHost
         ConfigureServices(builder.Services, options, time);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, options));
-        builder.Services.AddConnectionLimit(connections);
+        builder.Services.AddSingleton(connections).AddConnectionLimit(connections);
 
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(start.End);
-        var node = app.Services.GetRequiredService<PinyonNode>();
-        var keyspaces = app.Services.GetRequiredService<ServerGroups>().All.ToFrozenDictionary(
-            group => group.Name, group => new Keyspace(node.Group(group.Name)), StringComparer.Ordinal);
-        var bodies = new RequestBodies((int)options.MaxBodyBytes, BodiesShare(options), time);
-        var access = app.Services.GetRequiredService<ClientAccess>();
-        var clients = new ClientLimits(connections, bodies);
-        var dialects = new HttpDialects(node, keyspaces, clients, new LongAnswer(time), access, app.Lifetime);
-        var frontEnd = new HttpFrontEnd(
-            app.Services.GetRequiredService<ILogger<HttpFrontEnd>>(), access, dialects.Routes());
-
-        app.MapPinyon();
-        app.Run(frontEnd.AnswerAsync);
+        app.Run(FrontEndOf(app.Services, options));
         return app;
     }
 
     /// <summary>Runs the node until a signal ends it. Its entries go to other members first, while it still answers
     /// clients; the time of the host's own end counts from then on.</summary>
-    public static async Task RunAsync(WebApplication app, ServerOptions options)
+    /// <returns>The exit code.</returns>
+    public static async Task<int> RunAsync(WebApplication app, ServerOptions options)
     {
+        // A closed terminal is an ordinary stop. Under nohup the signal stays ignored.
+        using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            app.Lifetime.StopApplication();
+        });
         try
         {
             await app.StartAsync();
+            await Task.WhenAll(app.Services.GetServices<ICompanion>()
+                .Select(companion => companion.RunAsync(app.Lifetime.ApplicationStopping)));
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
-            // A signal came while it was starting. It may have entries of others already.
+            // Even if its end came while it was starting, it may have entries of others already.
         }
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using var limit = new CancellationTokenSource(options.HandoffTime, TimeProvider.System);
-        await app.Services.GetRequiredService<PinyonNode>().LeaveAsync(limit.Token)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var node = app.Services.GetRequiredService<PinyonNode>();
+        await node.LeaveAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await app.StopAsync();
+        return node.Membership is IJoinedMembership { NameTaken.IsCancellationRequested: true }
+            ? ExitCodes.BadConfiguration
+            : ExitCodes.Ok;
+    }
+
+    private static RequestDelegate FrontEndOf(IServiceProvider services, ServerOptions options)
+    {
+        var dialects = services.GetRequiredService<HttpDialects>();
+        var logger = services.GetRequiredService<ILogger<HttpFrontEnd>>();
+        var access = services.GetRequiredService<ClientAccess>();
+        var all = new HttpFrontEnd(logger, access, Traced(dialects.Routes));
+        if (options.ApiPort is not { } apiPort) return all.AnswerAsync;
+        var api = new HttpFrontEnd(logger, access, Traced(dialects.ApiPortRoutes));
+        return context => (IsAt(apiPort, context.Connection) ? api : all).AnswerAsync(context);
+
+        HttpRoute[] Traced(HttpRoute[] routes) => options.Otlp is null ? routes : [.. routes.Select(RequestTraces.Of)];
+
+        static bool IsAt(BindAddress listener, ConnectionInfo connection) =>
+            listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));
+    }
+
+    private static void AddFrontEnds(IServiceCollection services, ServerOptions options, TimeProvider time)
+    {
+        services.AddSingleton<IReadOnlyDictionary<string, Keyspace>>(provider =>
+            provider.GetRequiredService<ServerGroups>().All.ToFrozenDictionary(
+                group => group.Name,
+                group => new Keyspace(provider.GetRequiredService<PinyonNode>().Group(group.Name)),
+                StringComparer.Ordinal));
+        services.AddSingleton(options.Dialects);
+        services.AddSingleton(new RequestBodies((int)options.MaxBodyBytes, BodiesShare(options), time));
+        services.AddSingleton<LongAnswer>();
+        services.AddSingleton<MemberList>();
+        services.AddSingleton<OperatorRoutes>();
+        services.AddSingleton<HttpDialects>();
+        if (options.ExpectedMembers.Count > 0) services.AddSingleton<ICompanion, RegistrationLog>();
+        if (!options.IsInteractive) return;
+        services.AddSingleton(Terminal.Open()).AddSingleton<ShellCommands>().AddSingleton<ICompanion, NodeShell>();
     }
 
     private static long BodiesShare(ServerOptions options) =>
@@ -90,6 +132,7 @@ internal static class ServerHost
         services.AddSingleton(time);
         services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTime);
         services.AddSingleton<ServerGroups>();
+        services.AddHostedService<LifeLog>();   // before the node, whose start may take seconds
         services.AddPinyon(options.Describe);
         services.AddOptions<PinyonOptions>().Configure<ServerGroups>(
             (pinyon, groups) => groups.All.ToList().ForEach(pinyon.Groups.Add));
@@ -102,8 +145,9 @@ internal static class ServerHost
                 certificate, provider.GetRequiredService<ILogger<HttpCertificate>>(), time));
         }
 
-        services.AddHostedService<LifeLog>();
+        AddFrontEnds(services, options, time);
         services.AddHostedService<HeapTrim>();
+        services.AddHostedService<LoaderCheck>();
         services.AddSingleton<Heartbeats>();
     }
 
@@ -139,13 +183,17 @@ internal static class ServerHost
         // It logs each request as information, and at any other level only makes an activity and a scope for each.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
+        if (options.Otlp is { } otlp) OtlpExport.Add(logging, otlp, options.Name);
 
-        // The console writes for the limit in front of it.
-        ServiceDescriptor console = logging.Services.Single(service => service.ServiceType == typeof(ILoggerProvider));
-        logging.Services.Remove(console);
-        logging.Services.AddSingleton<ILoggerProvider>(services => new StrangersLog(
-            (ILoggerProvider)ActivatorUtilities.CreateInstance(services, console.ImplementationType!),
-            services.GetRequiredService<TimeProvider>()));
+        // Each provider writes for a limit in front of it.
+        foreach (var provider in logging.Services.Where(each => each.ServiceType == typeof(ILoggerProvider)).ToList())
+        {
+            logging.Services.Remove(provider);
+            logging.Services.AddSingleton<ILoggerProvider>(services => new StrangersLog(
+                (ILoggerProvider)(provider.ImplementationFactory?.Invoke(services)
+                    ?? ActivatorUtilities.CreateInstance(services, provider.ImplementationType!)),
+                services.GetRequiredService<TimeProvider>()));
+        }
     }
 
     private static void AddConsole(ILoggingBuilder logging, bool isJson)
@@ -160,12 +208,8 @@ internal static class ServerHost
             return;
         }
 
-        logging.AddSimpleConsole(console =>
-        {
-            console.SingleLine = true;
-            console.UseUtcTimestamp = true;
-            console.TimestampFormat = "HH:mm:ss.fff ";
-        });
+        logging.Services.AddSingleton<ConsoleFormatter, TextLog>();
+        logging.AddConsole(console => console.FormatterName = TextLog.FormatName);
     }
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerOptions options)
@@ -178,13 +222,16 @@ internal static class ServerHost
         kestrel.Limits.MaxResponseBufferSize = MaxResponseBuffer;
         kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
         kestrel.Limits.KeepAliveTimeout = IdleTimeout;
-        kestrel.Listen(options.Http.ToEndPoint(), listen =>
+        kestrel.Listen(options.Http.ToEndPoint(), Configure);
+        if (options.ApiPort is { } api) kestrel.Listen(api.ToEndPoint(), Configure);
+
+        void Configure(ListenOptions listen)
         {
             listen.Protocols = HttpProtocols.Http1;   // with HTTP/2 a connection could hold a hundred requests
             listen.GiveBackPlaces();
             kestrel.ApplicationServices.GetRequiredService<Heartbeats>().Use(listen);
             kestrel.ApplicationServices.GetService<HttpCertificate>()?.Use(listen);
             listen.AnswerHalfClosed();   // by what is decrypted
-        });
+        }
     }
 }

@@ -41,6 +41,18 @@ public sealed record StoreOptions
     public EvictionPolicyKind Eviction { get; init; } = EvictionPolicyKind.WTinyLfu;
 
     /// <summary>
+    /// For midpoint-lru: the old part of the list in percent, 5 to 95; default 37. Higher gives new entries longer to
+    /// be read again, at the expense of those that were.
+    /// </summary>
+    public int MidpointOldPercent { get; init; } = MidpointSettings.DefaultOldPercent;
+
+    /// <summary>
+    /// For midpoint-lru: how long after its arrival a hit makes an entry young, zero to a day; default 1 s. Higher
+    /// resists scans that read twice, at the expense of entries that are hot only for a moment.
+    /// </summary>
+    public TimeSpan MidpointOldTime { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>
     /// How many floors there are: versions at or below which nothing is written under <see cref="Condition.IfNewer"/>,
     /// raised by tombstones that go before their time. Each takes 8 bytes of the budget, of which they may take a
     /// quarter. The default is one for all keys; higher refuses fewer writes that came late, at the expense of memory.
@@ -71,6 +83,16 @@ public sealed record StoreOptions
         if (!Enum.IsDefined(Eviction)) faults.Add($"{nameof(Eviction)} is no policy: {(int)Eviction}.");
 
         if (MaxEntries < 0) faults.Add($"{nameof(MaxEntries)} must not be negative, and is {MaxEntries}.");
+
+        if (MidpointOldPercent is < 5 or > 95)
+        {
+            faults.Add($"{nameof(MidpointOldPercent)} must be 5 to 95, and is {MidpointOldPercent}.");
+        }
+
+        if (MidpointOldTime < TimeSpan.Zero || MidpointOldTime > TimeSpan.FromDays(1))
+        {
+            faults.Add($"{nameof(MidpointOldTime)} must be zero to a day, and is {MidpointOldTime}.");
+        }
 
         if (Floors < 1 || Floors > Math.Max(BudgetBytes, MinBudgetBytes) / sizeof(ulong) / 4)
         {

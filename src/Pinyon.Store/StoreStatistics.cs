@@ -54,4 +54,11 @@ public readonly record struct StoreStatistics
     /// The part of <see cref="Bytes"/> that drafts take, and pinned values whose entries are gone.
     /// </summary>
     public long HeldBytes { get; init; }
+
+    /// <summary>With midpoint-lru: hits that brought an old entry to the front of the list.</summary>
+    /// <remarks>Reads take no lock, so the policy learns of hits later, and under load only of a sample.</remarks>
+    public long MadeYoung { get; init; }
+
+    /// <summary>With midpoint-lru: hits that left an old entry in its place, because it had only just come.</summary>
+    public long NotMadeYoung { get; init; }
 }

@@ -18,7 +18,7 @@ public readonly record struct CacheValue(
 
     /// <summary>
     /// Names by which entries can be removed together (<see cref="Group.RemoveByTagAsync"/>): at most 16, of 1 to 255
-    /// bytes in UTF-8. Each costs its length and two bytes in every entry.
+    /// bytes in UTF-8. Each costs its length and two bytes in every entry. Those that begin with U+0000 are reserved.
     /// </summary>
     public IReadOnlyList<string>? Tags { get; init; }
 

@@ -31,6 +31,9 @@ public sealed class Group
     /// <summary>The group's name, the same on every member.</summary>
     public string Name => _caller.Owner.Name;
 
+    /// <summary>The group behind a cache of objects.</summary>
+    internal SecondLevel AsSecondLevel() => _caller.AsSecondLevel();
+
     /// <summary>What this node did for the group, and what it holds of it.</summary>
     public GroupStatistics Statistics => _caller.Owner.Statistics;
 

@@ -94,6 +94,12 @@ public sealed record GroupOptions
     public int Replicas { get; init; }
 
     /// <summary>
+    /// Whether a write is acknowledged when its replicas have it, the default, or as soon as its owner has. False saves
+    /// writers a round trip, at the expense of the last writes of an owner that is killed: older values are back then.
+    /// </summary>
+    public bool WaitsForReplicas { get; init; } = true;
+
+    /// <summary>
     /// Whether nodes keep copies of keys that are read often, to answer without asking their owner; a write ends them
     /// before it is acknowledged. Default: yes. This sets an eighth of the group's memory aside for copies and a
     /// sixty-fourth to remember the holders, in a cluster of one too, and writes of copied keys wait for them.
@@ -109,6 +115,18 @@ public sealed record GroupOptions
 
     /// <summary>Which entries are evicted when the group's share is full; default w-tinylfu.</summary>
     public EvictionPolicyKind Eviction { get; init; } = EvictionPolicyKind.WTinyLfu;
+
+    /// <summary>
+    /// The most entries that this node keeps of the group, replicas and known absences included, hot copies not; 0, the
+    /// default: as many as fit its share. Lower evicts earlier, at the expense of memory that stays unused.
+    /// </summary>
+    public int MaxEntries { get; init; }
+
+    /// <inheritdoc cref="Store.StoreOptions.MidpointOldPercent"/>
+    public int MidpointOldPercent { get; init; } = 37;
+
+    /// <inheritdoc cref="Store.StoreOptions.MidpointOldTime"/>
+    public TimeSpan MidpointOldTime { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// Where the loader runs. Null, the default: on threads of its own. A simulation has all that runs in one place.
@@ -151,6 +169,11 @@ public sealed record GroupOptions
         Check(HotReadsPerSecond >= 0,
             nameof(HotReadsPerSecond), $"must not be negative, and is {HotReadsPerSecond}");
         Check(Enum.IsDefined(Eviction), nameof(Eviction), $"is no policy: {(int)Eviction}");
+        Check(MaxEntries >= 0, nameof(MaxEntries), $"must not be negative, and is {MaxEntries}");
+        Check(MidpointOldPercent is >= 5 and <= 95,
+            nameof(MidpointOldPercent), $"must be 5 to 95, and is {MidpointOldPercent}");
+        CheckTime(MidpointOldTime >= TimeSpan.Zero && MidpointOldTime <= TimeSpan.FromDays(1),
+            nameof(MidpointOldTime), "must be zero to a day", MidpointOldTime);
         return faults;
 
         void Check(bool holds, string option, string fault)

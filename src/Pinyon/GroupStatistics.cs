@@ -54,4 +54,7 @@ public readonly record struct GroupStatistics
 
     /// <summary>What the further members that keep its entries did.</summary>
     public ReplicaStatistics Replicas { get; init; }
+
+    /// <summary>The group's share of the node's memory, for entries, copies and bookkeeping.</summary>
+    public long BudgetBytes { get; init; }
 }

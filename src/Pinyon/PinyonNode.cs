@@ -2,6 +2,8 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
+using Pinyon.Entries;
 using Pinyon.Groups;
 using Pinyon.Handoff;
 using Pinyon.Membership;
@@ -10,6 +12,7 @@ using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
 using Pinyon.Store;
+using Pinyon.Versions;
 
 namespace Pinyon;
 
@@ -33,6 +36,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     private readonly FrozenDictionary<string, GroupOwner> _owners;
     private readonly FrozenDictionary<string, Group> _groups;
     private readonly NodeWatch _watch;
+    private readonly IMemberProbe? _probe;
     private int _ticked;
     private volatile bool _isUpkeepFailing;
 
@@ -50,10 +54,14 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         try
         {
             NodeMeter meter = _parts.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
-            _node = new NodeContext(options.TimeProvider, meter, logger);
-            var log = new ClusterLog(logger, _node.Counters);
+            _node = new NodeContext(options.TimeProvider, meter, logger)
+            {
+                Handoff = new Pace(options.HandoffBytesPerSecond, options.TimeProvider),
+            };
+            var log = new ClusterLog(_node);
             _views = _parts.Add(new ViewPublisher(options, _node, log));
             _renewals = _parts.Add(new LeaseRenewals(_views, _node));
+            _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
             _owners = options.Groups.ToFrozenDictionary(
                 group => group.Name, group => _parts.Add(MakeOwner(group, options)), StringComparer.Ordinal);
@@ -61,18 +69,24 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
                 owner => owner.Name, owner => FaceOf(owner, options.RequestTimeout), StringComparer.Ordinal);
             ISlotSource[] sources = [.. _owners.Values.Select(owner => owner.Slots)];
             var refill = new ReplicaRefill(_views, sources, _moves, _node);
-            _takes = new SlotTakes(_views, refill, _node, options.WaitsForJoin);
-            _gives = new SlotGives(_views, sources, _moves, refill, _node);
-            Handler = new PeerService(_owners, _views, _gives, _takes, Budgets.RepliesSent, _node);
+            Absences = new Absences(_views, sources, EntryTimes.TombstoneLife, _node);
+            _takes = new SlotTakes(_views, refill, Absences, _node, options.WaitsForJoin);
+            _gives = new SlotGives(_views, sources, _moves, refill, Absences, _node);
+            Channels = new Channels(_views, options.RequestTimeout, _node);
+            Handler = new PeerService(_owners, _views, _gives, _takes, Budgets.RepliesSent, _node)
+            {
+                Channels = Channels,
+            };
             foreach (GroupOptions group in options.Groups)
             {
                 NodeLog.GroupMemory(logger, group.Name, options.MemoryOf(group));
             }
 
-            _watch = new NodeWatch(logger);
+            _watch = new NodeWatch(logger, _node.Counters);
             _parts.Add(_node.Meter.Observe(this));
-            _views.Start([.. _owners.Values.Select(owner => owner.Clears), log, _takes, _gives, refill]);
-            _parts.Add(options.TimeProvider.CreateTimer(_ => Tick(), state: null, TickInterval, TickInterval));
+            IViewObserver[] handoff = [Absences, _takes, _gives, refill, new SpareReplicas(_views, sources, _node)];
+            _views.Start([.. _owners.Values.Select(owner => owner.Clears), log, .. handoff]);
+            _parts.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
         catch
         {
@@ -84,7 +98,8 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// <summary>This node, as the others see it.</summary>
     public Member Self => View.Self;
 
-    /// <summary>The members that own slots, this node among them, sorted by name.</summary>
+    /// <summary>The members that own slots, this node among them, sorted by name. Suspects own slots like all others,
+    /// and are shown as alive; <see cref="IMembership.Current"/> tells them apart.</summary>
     public ImmutableArray<Member> Members => View.Members;
 
     /// <summary>Fingerprint of the slot table: members that show the same one agree on every key's owner.</summary>
@@ -126,6 +141,14 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
 
     internal ViewPublisher Views => _views;
 
+    internal Absences Absences { get; }
+
+    /// <summary>Messages to all members.</summary>
+    internal Channels Channels { get; }
+
+    /// <summary>Whether <see cref="LeaveAsync"/> was called.</summary>
+    internal bool IsLeaving => _node.IsLeaving;
+
     /// <summary>Reads the statistics of the port where other members reach it; null before there is one.</summary>
     internal Func<PortStatistics>? ReadPort { get; set; }
 
@@ -148,13 +171,21 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// <summary>Who owns a key, by this node's table.</summary>
     public Member OwnerOf(CacheKey key) => View.OwnerOf(key.Slot);
 
+    /// <summary>Asks a member now whether it answers. Requests follow the result at once: they go to a member that is
+    /// back, and to the stand-ins of one that is silent for a second. Concurrent calls share a ping.</summary>
+    /// <returns>True for this node itself; false for a name that no member has.</returns>
+    public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default) =>
+        View.Find(member) is { } link ? await link.AnswersAsync().WaitAsync(cancellationToken) : member == Self.Name;
+
     /// <summary>
     /// Takes over the keys that this node shall own. Call it when other members can reach the node; until they have
     /// brought everything, they answer in its place.
     /// </summary>
     /// <returns>Completes when it is known who has which keys, which takes 1.5 s at most for a silent member.</returns>
+    /// <exception cref="NameTakenException">Another node answers where the list of members has this one.</exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        if (Membership is not IJoinedMembership) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.CatchUpAsync();
         await _takes.JoinAsync(cancellationToken);
     }
@@ -164,12 +195,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// ends, while others can still reach it; it gets its keys back when it joins again.
     /// </summary>
     /// <param name="cancellationToken">Ends the wait: what is not there yet is lost with this node.</param>
-    public Task LeaveAsync(CancellationToken cancellationToken = default)
-    {
-        _node.Counters.IsLeaving = true;
-        _takes.Leave();
-        return _gives.LeaveAsync(cancellationToken);
-    }
+    public Task LeaveAsync(CancellationToken cancellationToken = default) => _gives.LeaveAsync(cancellationToken);
 
     /// <summary>Ends the node and returns its memory. Stop everything that still asks it first.</summary>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();
@@ -194,6 +220,14 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             throw new MemoryNotAvailableException(
                 $"{nameof(PinyonNodeOptions.MemoryBytes)} asks for {bytes} bytes, and only {left} are left.");
         }
+    }
+
+    // A list cannot say whether a name is in use, but the member at its address can.
+    private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
+    {
+        if (_probe is null || View.Links.IsEmpty) return;
+        Member? listed = await _probe.AskAsync(Self.Address, cancellationToken);
+        if (listed?.Name == Self.Name && listed.Instance != _node.Instance) throw new NameTakenException(listed);
     }
 
     private GroupOwner MakeOwner(GroupOptions group, PinyonNodeOptions options) =>

@@ -52,6 +52,12 @@ public sealed record PinyonNodeOptions
     /// </summary>
     public bool WaitsForJoin { get; init; }
 
+    /// <summary>
+    /// How many bytes of entries a second this node brings to others when members change, 1,024 or more; 0, the
+    /// default: as many as one call at a time carries. Lower leaves more to clients, at the expense of longer changes.
+    /// </summary>
+    public long HandoffBytesPerSecond { get; init; }
+
     /// <summary>Where time comes from. Default: the system's clocks.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
@@ -83,6 +89,8 @@ public sealed record PinyonNodeOptions
             nameof(RequestTimeout), $"must be more than zero, and is {words.Time(RequestTimeout)}");
         Check(RequestTimeout <= MaxRequestTimeout, nameof(RequestTimeout), $"must be at most "
             + $"{MaxRequestTimeout.Days} days, the longest that timers take, and is {words.Time(RequestTimeout)}");
+        Check(HandoffBytesPerSecond is 0 or >= 1024, nameof(HandoffBytesPerSecond),
+            $"must be 0 for no limit or at least {words.Size(1024)}, and is {words.Size(HandoffBytesPerSecond)}");
         Check(Groups is not null, nameof(Groups), "must not be null");
         Check(Groups?.Any(group => group is null) is not true, nameof(Groups), "has a null in it");
         if (Groups?.All(group => group is not null) is true) AddFaultsOfGroups(faults, words);

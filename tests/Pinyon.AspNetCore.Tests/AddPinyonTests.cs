@@ -2,6 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Membership;
 using Pinyon.Store.Eviction;
 
@@ -60,6 +61,7 @@ public sealed class AddPinyonTests
         fault.Message.ShouldContain("RequestTimeout");
         fault.Message.ShouldContain("MaxInFlightBytes");
         fault.Message.ShouldContain("Group 'users': Replicas");
+        fault.Message.Split(Environment.NewLine).ShouldBe(fault.Failures);
     }
 
     [Fact]
@@ -138,6 +140,7 @@ public sealed class AddPinyonTests
             ("Groups:users:TimeToLive", "00:10:00"),
             ("Groups:users:HotCopies", "false"),
             ("Groups:users:Eviction", "s3-fifo"),
+            ("Groups:users:MaxEntries", "7"),
             ("Groups:docs:Replicas", "1"));
 
         PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
@@ -153,6 +156,7 @@ public sealed class AddPinyonTests
                     TimeToLive = TimeSpan.FromMinutes(10),
                     HotCopies = false,
                     Eviction = EvictionPolicyKind.S3Fifo,
+                    MaxEntries = 7,
                 },
             ],
             ignoreOrder: true);
@@ -162,7 +166,8 @@ public sealed class AddPinyonTests
     public void Configuration_NodesToJoin_AreReadInPlaceOfMembers()
     {
         PinyonOptions options = Read(
-            ("Join:0", "10.0.0.1:7946"), ("Join:1", "cache.test:1"), ("Advertise", "10.0.0.2:7946"));
+            ("Join:0", "10.0.0.1:7946"), ("Join:1", "cache.test:1"), ("Advertise", "10.0.0.2:7946"),
+            ("InsecurePeers", "true"));
 
         PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
         options.Join.ShouldBe([new HostPort("10.0.0.1", 7946), new HostPort("cache.test", 1)]);
@@ -170,7 +175,7 @@ public sealed class AddPinyonTests
     }
 
     [Theory]
-    [InlineData("Join:0", "10.0.0.1:1", "PeerEndPoint is 127.0.0.1:7946, which only this machine can connect to")]
+    [InlineData("Join:0", "10.0.0.1:1", "Advertise must say at which HOST:PORT the members reach this node")]
     [InlineData("PeerEndPoint", "0.0.0.0:1", "PeerEndPoint is 0.0.0.0:1, an address that no other member can ")]
     [InlineData("Join:0", "nowhere", "Pinyon:Join:0: 'nowhere' is not an address of the form HOST:PORT")]
     [InlineData("Advertise", "nowhere", "Pinyon:Advertise cannot be read as an address like ")]

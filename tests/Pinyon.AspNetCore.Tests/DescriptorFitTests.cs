@@ -1,3 +1,5 @@
+using Pinyon.AspNetCore.Configuration;
+
 namespace Pinyon.AspNetCore.Tests;
 
 public sealed class DescriptorFitTests

@@ -44,7 +44,6 @@ public sealed class ExtremeOptionsTests
                 set(options);
             });
             using IHost host = builder.Build();
-            host.MapPinyon();
             try
             {
                 await host.StartAsync(Token);
@@ -108,6 +107,10 @@ public sealed class ExtremeOptionsTests
             group with { CapacityShare = number }),
         .. OfGroup(nameof(GroupOptions.HotReadsPerSecond), Numbers, (group, number) =>
             group with { HotReadsPerSecond = number }),
+        .. OfGroup(nameof(GroupOptions.MaxEntries), Counts, (group, count) => group with { MaxEntries = (int)count }),
+        .. OfGroup(nameof(GroupOptions.MidpointOldPercent), Counts, (group, count) =>
+            group with { MidpointOldPercent = (int)count }),
+        .. OfGroup(nameof(GroupOptions.MidpointOldTime), Times, (group, time) => group with { MidpointOldTime = time }),
         .. OfGroup(nameof(GroupOptions.MaxConcurrentLoads), Counts, (group, count) =>
             group with { MaxConcurrentLoads = (int)count }),
         .. OfGroup(nameof(GroupOptions.Replicas), Counts, (group, count) => group with { Replicas = (int)count }),

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;
 
@@ -14,7 +15,7 @@ public sealed class JoinTests
     [Fact]
     public async Task Hosts_ThatJoinAndStop_AreOneClusterMeanwhile()
     {
-        int[] ports = Ports.Free(2);
+        int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
         using IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])]);
         await first.StartAsync(Token);
@@ -31,7 +32,7 @@ public sealed class JoinTests
     [Fact]
     public async Task Host_WithTheNameOfAnother_DoesNotStart()
     {
-        int[] ports = Ports.Free(2);
+        int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
         using IHost second = Build("a", ports[1], [new HostPort("127.0.0.1", ports[0])]);
         await first.StartAsync(Token);
@@ -51,9 +52,7 @@ public sealed class JoinTests
             options.PeerEndPoint = new IPEndPoint(IPAddress.Loopback, port);
             foreach (HostPort seed in seeds) options.Join.Add(seed);
         });
-        IHost host = builder.Build();
-        host.MapPinyon();
-        return host;
+        return builder.Build();
     }
 
     private static async Task SeesAsync(GossipMembership source, params string[] names)

@@ -8,7 +8,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Membership;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;
 
@@ -102,30 +104,14 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Start_OtherMembersAndNoMapPinyon_SaysWhatIsMissing()
-    {
-        int[] ports = Ports.Free(2);
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Services.AddLogging();
-        builder.Services.AddPinyon(options => Describe(options, "a", ports));
-        using IHost host = builder.Build();
-
-        var fault = await Should.ThrowAsync<InvalidOperationException>(() => host.StartAsync(Token));
-
-        fault.Message.ShouldContain("MapPinyon()");
-    }
-
-    [Fact]
     public async Task Nodes_OfOneProcess_AnswerEachOthersKeys()
     {
-        int[] ports = Ports.Free(2);
+        int[] ports = [Ports.Next(), Ports.Next()];
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddLogging();
         builder.Services.AddPinyon("a", options => Describe(options, "a", ports)).AddGroup("users");
         builder.Services.AddPinyon("b", options => Describe(options, "b", ports)).AddGroup("users");
         using IHost host = builder.Build();
-        host.MapPinyon("a");
-        host.MapPinyon("b");
         await host.StartAsync(Token);
         var a = host.Services.GetRequiredKeyedService<Group>("a/users");
         var b = host.Services.GetRequiredKeyedService<Group>("b/users");
@@ -148,10 +134,9 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         builder.Services.AddPinyon(options =>
         {
             options.Name = "node1";
-            options.Members.Add(new Member("node1", $"127.0.0.1:{Ports.Free(1)[0]}"));
+            options.Members.Add(new Member("node1", $"127.0.0.1:{Ports.Next()}"));
         });
         using IHost host = builder.Build();
-        host.MapPinyon();
         await host.StartAsync(Token);
 
         var group = host.Services.GetRequiredKeyedService<Group>("default");
@@ -168,7 +153,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     {
         Assert.SkipUnless(
             Socket.OSSupportsIPv6 || address == "127.0.0.1", "This machine has no IPv6.");
-        int[] ports = Ports.Free(2);
+        int[] ports = [Ports.Next(), Ports.Next()];
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddLogging();
         builder.Services.AddPinyon(options =>
@@ -177,7 +162,6 @@ public sealed class PeerEndpointTests : IAsyncDisposable
             options.InsecurePeers = true;
         });
         using IHost host = builder.Build();
-        host.MapPinyon();
         await host.StartAsync(Token);
 
         using var client = new TcpClient();
@@ -190,7 +174,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     [Fact]
     public async Task Start_MembersElsewhereWithoutASecret_SaysWhatIsMissing()
     {
-        int port = Ports.Free(1)[0];
+        int port = Ports.Next();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddLogging();
         builder.Services.AddPinyon(options =>
@@ -201,10 +185,9 @@ public sealed class PeerEndpointTests : IAsyncDisposable
             options.Members.Add(new Member("b", "10.0.0.2:7946"));
         });
         using IHost host = builder.Build();
-        host.MapPinyon();
 
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Message.ShouldBe(
-            $"Members puts this node at 10.0.0.1:{port}, where others than members could read and write all entries; "
+            $"Members puts this node at 10.0.0.1:{port}, where non-members could read and write all entries; "
                 + "give all members PeerSecretFile, or allow it with InsecurePeers.");
     }
 
@@ -222,9 +205,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         builder.Logging.ClearProviders();
         configure(builder.WebHost);
         builder.AddPinyon(options => options.PeerEndPoint = new IPEndPoint(IPAddress.Loopback, 0));
-        WebApplication app = builder.Build();
-        app.MapPinyon();
-        return app;
+        return builder.Build();
     }
 
     private static Uri PeersOf(WebApplication app) =>

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Tests;
@@ -33,7 +34,6 @@ public sealed class TimeProviderTests : IDisposable
             options.Members.Add(new Member("b", _silent.LocalEndpoint.ToString()!));
         });
         _host = builder.Build();
-        _host.MapPinyon();
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -14,6 +14,9 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
 
     private const int EntriesPerRequest = 1_000;
 
+    /// <summary>Makes a hand-off last half a minute or more, so that it cannot end before the kill.</summary>
+    private static readonly string[] Slowly = ["--handoff-rate", "64KB"];
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -23,7 +26,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
         string[] replicas = ["--groups", "default;replicas=1"];
         ServerNode giver = cluster.Nodes[2];
         await StartAsync(cluster, [cluster.Nodes[0], cluster.Nodes[1]], replicas);
-        await StartAsync(cluster, [giver], replicas);
+        await StartAsync(cluster, [giver], [.. replicas, .. Slowly]);
         await FillAsync(cluster);
 
         Signals.SendTerminate(giver.Process.Id);
@@ -42,7 +45,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         ServerNode[] givers = [cluster.Nodes[0], cluster.Nodes[1]];
-        await StartAsync(cluster, givers);
+        await StartAsync(cluster, givers, Slowly);
         await FillAsync(cluster);
 
         ServerNode taker = cluster.Nodes[2];

@@ -27,11 +27,14 @@ public sealed class HandoffTests(ITestOutputHelper output)
         {
             using var load = new SteadyLoad([.. cluster.Nodes.Where(other => other != node)], PerSecond);
             (await load.RunAsync(TimeSpan.FromSeconds(1))).Failed.ShouldBeEmpty();
-            Task<SteadyLoad.Report> running = load.RunAsync(TimeSpan.FromSeconds(6));
-            Signals.SendTerminate(node.Process.Id);
-            (await node.Process.ExitAsync(Cancellation)).ShouldBe(0, node.Process.Output);
-            await StartAsync(cluster, node, gossips);
-            SteadyLoad.Report report = await running;
+            SteadyLoad.Report report = await load.RunDuringAsync(async () =>
+            {
+                Signals.SendTerminate(node.Process.Id);
+                (await node.Process.ExitAsync(Cancellation)).ShouldBe(0, node.Process.Output);
+                await StartAsync(cluster, node, gossips);
+                await Task.WhenAll(cluster.Nodes.Select(each => cluster.SeesAsync(each, 3)));
+                await cluster.SettledAsync();
+            });
             output.WriteLine($"{node.Name}: {report}");
             report.Failed.ShouldBeEmpty();
             kept.AddRange(load.Kept);
@@ -50,13 +53,16 @@ public sealed class HandoffTests(ITestOutputHelper output)
         using var load = new SteadyLoad(first, PerSecond);
         (await load.RunAsync(TimeSpan.FromSeconds(2))).Failed.ShouldBeEmpty();
 
-        Task<SteadyLoad.Report> running = load.RunAsync(TimeSpan.FromSeconds(8));
-        await StartAsync(cluster, cluster.Nodes[2], gossips: true);
-        await cluster.SeesAsync(first[0], 3);
-        await ShouldHaveAsync(cluster, [.. load.Kept]);
-        (await cluster.LeaveAsync(cluster.Nodes[2])).StatusCode.ShouldBe(HttpStatusCode.Accepted);
-        (await cluster.Nodes[2].Process.ExitAsync(Cancellation)).ShouldBe(0, cluster.Nodes[2].Process.Output);
-        SteadyLoad.Report report = await running;
+        SteadyLoad.Report report = await load.RunDuringAsync(async () =>
+        {
+            await StartAsync(cluster, cluster.Nodes[2], gossips: true);
+            await cluster.SeesAsync(first[0], 3);
+            await ShouldHaveAsync(cluster, [.. load.Kept]);
+            (await cluster.LeaveAsync(cluster.Nodes[2])).StatusCode.ShouldBe(HttpStatusCode.Accepted);
+            (await cluster.Nodes[2].Process.ExitAsync(Cancellation)).ShouldBe(0, cluster.Nodes[2].Process.Output);
+            await Task.WhenAll(first.Select(node => cluster.SeesAsync(node, 2)));
+            await cluster.SettledAsync(first);
+        });
         output.WriteLine($"{report}");
 
         report.Failed.ShouldBeEmpty();

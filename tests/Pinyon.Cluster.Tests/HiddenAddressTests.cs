@@ -40,6 +40,6 @@ public sealed class HiddenAddressTests
             hidden.ShouldAllBe(word => !text.Contains(word) && !$"{answer.Headers}".Contains(word), text);
         }
 
-        await node.Process.LineAsync($"{lost.Name} (127.0.0.1:{lost.PeerPort})", Cancellation);
+        await node.Process.LineAsync($"Member {lost.Name} at 127.0.0.1:{lost.PeerPort} ", Cancellation);
     }
 }

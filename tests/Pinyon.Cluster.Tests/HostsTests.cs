@@ -1,5 +1,5 @@
 using System.Net;
-using Pinyon.Testing.Hosts;
+using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text.Json;
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -17,6 +17,22 @@ internal sealed class HotKeysClient(
 
     private readonly Random _random = new(number);
     private long _values;
+
+    /// <summary>Records that any key may have changed its owner between a moment and now.</summary>
+    public static void RecordChange(HistoryRecorder history, string cause, Moment start)
+    {
+        foreach (string key in Keys)
+        {
+            history.Add(key, new Operation
+            {
+                Client = cause,
+                Kind = OperationKind.Change,
+                Start = start,
+                End = history.Now(),
+                Outcome = OperationOutcome.Unknown,
+            });
+        }
+    }
 
     /// <param name="operations">The number of requests.</param>
     /// <param name="onAnswer">Called for each answer as it arrives.</param>

@@ -1,4 +1,4 @@
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -29,12 +29,15 @@ public sealed class HotKeysTests(ITestOutputHelper output)
         ServerNode owner = cluster.Nodes[await cluster.HolderAsync(key)];
         await cluster.DeleteAsync(owner, key);
         int answers = 0;
+        Moment frozen = default;
+        int downAtStart = TimesDown(cluster, owner);
 
         // From the thousandth answer until a client first sees that the key's owner does not answer.
         await RunAsync(cluster, owner, operation =>
         {
             if (Interlocked.Increment(ref answers) == 1000)
             {
+                frozen = _history.Now();
                 Signals.Freeze(owner.Process.Id);
             }
             else if (operation.Outcome is not OperationOutcome.Acknowledged)
@@ -43,9 +46,19 @@ public sealed class HotKeysTests(ITestOutputHelper output)
             }
         });
 
+        // If the thaw came late, a stand-in has answered without the owner's entries.
+        if (TimesDown(cluster, owner) > downAtStart)
+        {
+            output.WriteLine($"{owner.Name} counted as down");
+            HotKeysClient.RecordChange(_history, "a stand-in", frozen);
+        }
+
         _history.Check(Consistency.Register);
         _history.Operations.ShouldContain(operation => operation.Outcome == OperationOutcome.Unknown);
     }
+
+    private static int TimesDown(LocalCluster cluster, ServerNode member) =>
+        cluster.Nodes.Sum(node => node.Process.Output.AsSpan().Count($"warn: Member {member.Name} at "));
 
     /// <param name="cluster">The nodes.</param>
     /// <param name="frozen">

@@ -39,21 +39,40 @@ public sealed class JoinTests(ITestOutputHelper output)
         (await cluster.Nodes[1].Process.ExitAsync(Cancellation)).ShouldBe(0, cluster.Nodes[1].Process.Output);
     }
 
-    [Fact]
-    public async Task Node_WithTheNameOfAnother_DoesNotStartAndSaysWhy()
+    [Theory]
+    [InlineData("--join", "")]
+    [InlineData("--dns", "")]
+    [InlineData("--static", "node2=127.0.0.1:1,node1=")]
+    public async Task Node_WithTheNameOfAnother_DoesNotStartAndSaysWhy(string source, string list)
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        await cluster.Nodes[0].StartAsync("--memory", "64MB");
-        string[] flags = ["--join", AddressOf(cluster.Nodes[0]), "--name", cluster.Nodes[0].Name];
+        string[] members = [source, list + AddressOf(cluster.Nodes[0])];
+        await cluster.Nodes[0].StartAsync(["--memory", "64MB", .. members]);
+        string[] flags = [.. members, "--name", cluster.Nodes[0].Name];
 
         await using var second = ServerNode.Run([
-            "--http", $"{Ports.Next()}", "--peer", $"{Ports.Next()}", .. flags,
+            "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", .. flags,
         ]);
 
         (await second.ExitAsync(Cancellation)).ShouldBe(2, second.Output);
         second.Output.ShouldContain($"Another node named 'node1' answers at {AddressOf(cluster.Nodes[0])}.");
         second.Output.ShouldNotContain("Exception");
-        await cluster.SeesAsync(cluster.Nodes[0], members: 1);
+        await cluster.SeesAsync(cluster.Nodes[0], members: list.Split(',').Length);
+    }
+
+    [Fact]
+    public async Task Node_ThatLearnsWhenItRunsThatItsNameIsTaken_EndsAndSaysWhy()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        string[] flags = ["--name", cluster.Nodes[0].Name, "--join", AddressOf(cluster.Nodes[0]), "--memory", "64MB"];
+        await using var early = ServerNode.Run(
+            ["--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", .. flags]);
+        await early.LineAsync("is ready", Cancellation);   // the other one is yet to start
+
+        await cluster.Nodes[0].StartAsync("--memory", "64MB");
+
+        (await early.ExitAsync(Cancellation)).ShouldBe(2, early.Output);
+        early.Output.ShouldContain($"Another node named 'node1' answers at {AddressOf(cluster.Nodes[0])}.");
     }
 
     [Fact]

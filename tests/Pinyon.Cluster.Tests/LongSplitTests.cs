@@ -1,4 +1,4 @@
-using Pinyon.Testing.Hosts;
+using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests;
 

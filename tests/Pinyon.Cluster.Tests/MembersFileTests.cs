@@ -1,4 +1,4 @@
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -83,16 +83,6 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
         await ReplaceAsync(string.Join('\n', cluster.Nodes.Take(members).Select(node => node.Entry)));
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, members)));
         await Task.Delay(Lease, TimeProvider.System, TestContext.Current.CancellationToken);
-        foreach (string key in HotKeysClient.Keys)
-        {
-            _history.Add(key, new Operation
-            {
-                Client = $"{members} members",
-                Kind = OperationKind.Change,
-                Start = start,
-                End = _history.Now(),
-                Outcome = OperationOutcome.Unknown,
-            });
-        }
+        HotKeysClient.RecordChange(_history, $"{members} members", start);
     }
 }

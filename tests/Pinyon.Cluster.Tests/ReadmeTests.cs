@@ -1,10 +1,9 @@
 using System.Diagnostics;
-using System.Text.RegularExpressions;
 
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Every command of the README does what the README shows, typed as it stands there.</summary>
-public sealed partial class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
+public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private RunScript? _cluster;
     private RunningProcess? _node;
@@ -24,12 +23,32 @@ public sealed partial class ReadmeTests(ITestOutputHelper output) : IAsyncDispos
     [Fact]
     public async Task Readme_EveryCommand_AnswersAsShown()
     {
-        foreach (Command command in Commands())
+        ShownCommand[] commands = ShownCommand.In(TextOf("README.md"));
+        commands.Length.ShouldBeGreaterThan(10);
+        foreach (ShownCommand command in commands)
         {
             output.WriteLine($"$ {command.Line}");
             command.ShouldHaveAnswered(await RunAsync(command.Line));
         }
     }
+
+    [Fact]
+    public void Tables_EveryCommandOfOurs_IsOneThatATestTypes()
+    {
+        string[] pages = ["README.md", "docs/guide/coming-from.md", "docs/guide/deploy.md"];
+        ShownCommand[] typed = [.. pages.SelectMany(page => ShownCommand.In(TextOf(page)))];
+        string[] programs = ["curl", "pinyon-server", "docker", "docker-compose"];
+        string[] quoted =
+        [
+            .. TextOf("README.md").Split('\n').Where(line => line.StartsWith('|')).SelectMany(line => line.Split('`'))
+                .Where(text => text.Split(' ')[..^1].Intersect(programs).Any()),
+        ];
+
+        quoted.Length.ShouldBeGreaterThan(15);
+        quoted.ShouldAllBe(text => typed.Any(command => command.Line.Contains(text)));
+    }
+
+    private static string TextOf(string page) => File.ReadAllText(Path.Combine(RunScript.Root, page));
 
     private async Task<string> RunAsync(string line)
     {
@@ -42,7 +61,7 @@ public sealed partial class ReadmeTests(ITestOutputHelper output) : IAsyncDispos
         if (line.StartsWith("./run.sh", StringComparison.Ordinal))
         {
             await DisposeAsync();
-            _cluster = await RunScript.StartAsync(line);
+            _cluster = await RunScript.StartAsync(line, alwaysBuilds: true);
             await _cluster.ReadyAsync();
             return _cluster.Process.Output;
         }
@@ -58,20 +77,6 @@ public sealed partial class ReadmeTests(ITestOutputHelper output) : IAsyncDispos
         return await AnswerAsync(_variables + line);
     }
 
-    private static Command[] Commands()
-    {
-        string text = File.ReadAllText(Path.Combine(RunScript.Root, "README.md"));
-        Command[] commands =
-        [
-            .. from block in text.Split("```console\n").Skip(1)
-               from part in ("\n" + block[..block.IndexOf("```", StringComparison.Ordinal)]).Split("\n$ ").Skip(1)
-               let lines = part.Split('\n', StringSplitOptions.RemoveEmptyEntries)
-               select new Command(lines[0], lines[1..]),
-        ];
-        commands.Length.ShouldBeGreaterThan(10);
-        return commands;
-    }
-
     // Errors, and the progress that curl shows when its output is read by a program, are on the other stream.
     private static async Task<string> AnswerAsync(string line)
     {
@@ -84,24 +89,5 @@ public sealed partial class ReadmeTests(ITestOutputHelper output) : IAsyncDispos
         string answer = await shell.StandardOutput.ReadToEndAsync(Cancellation);
         await shell.WaitForExitAsync(Cancellation);
         return answer;
-    }
-
-    private sealed partial record Command(string Line, string[] Answer)
-    {
-        /// <summary>Each line shown is there; … stands for anything, a long number or a time for any other.</summary>
-        public void ShouldHaveAnswered(string answer)
-        {
-            string[] lines = answer.ReplaceLineEndings("\n").Split('\n');
-            foreach (string shown in Answer)
-            {
-                string pattern = Changing().Replace(Regex.Escape(shown).Replace("…", ".*"), @"[\d:.]+");
-                lines.ShouldContain(
-                    line => Regex.IsMatch(line, $"^{pattern}$", RegexOptions.None, TimeSpan.FromSeconds(1)),
-                    $"$ {Line}\n{shown}\n--- is not in\n{answer}");
-            }
-        }
-
-        [GeneratedRegex(@"\d\d:\d\d:\d\d\\\.\d{3}|\d+(?=\\ ms)|\d{9,}", RegexOptions.None, 1000)]
-        private static partial Regex Changing();
     }
 }

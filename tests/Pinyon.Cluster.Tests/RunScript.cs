@@ -5,6 +5,8 @@ internal sealed class RunScript : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
+    private static volatile bool _isBuilt;
+
     private readonly FileStream _turn;
 
     private RunScript(FileStream turn, RunningProcess process)
@@ -19,27 +21,28 @@ internal sealed class RunScript : IAsyncDisposable
     public RunningProcess Process { get; }
 
     /// <summary>Starts a line of bash as a user would, from the root of the repository.</summary>
-    public static async Task<RunScript> StartAsync(string line)
+    /// <param name="line">The command.</param>
+    /// <param name="alwaysBuilds">Whether it builds even if an earlier test has done so.</param>
+    public static async Task<RunScript> StartAsync(string line, bool alwaysBuilds = false)
     {
         FileStream turn = await TakeTurnAsync();
-        if (!Ports.IsFree(9527) || !Ports.IsFree(7946))
-        {
-            await turn.DisposeAsync();
-            Assert.Skip("the ports of ./run.sh are in use on this machine");
-        }
+        string skip = _isBuilt && !alwaysBuilds ? "1" : "";
 
         // The runner may have set SIGINT to be ignored and variables for its own build.
         var process = RunningProcess.Start("env", [
             "--chdir", Root, "--default-signal=INT", "-u", "MSBuildExtensionsPath", "-u", "MSBuildSDKsPath",
-            "-u", "MSBUILD_EXE_PATH", "bash", "-c", $"exec {line}",
+            "-u", "MSBUILD_EXE_PATH", $"SKIP_BUILD={skip}", "bash", "-c", $"exec {line}",
         ]);
         process.Patience = Patience; // it builds first, which takes minutes on a busy machine
         return new RunScript(turn, process);
     }
 
     /// <summary>Waits until all nodes are ready.</summary>
-    public Task<string> ReadyAsync() =>
-        Process.LineAsync("Ctrl-C stops them all", TestContext.Current.CancellationToken);
+    public async Task ReadyAsync()
+    {
+        await Process.LineAsync("Ctrl-C stops them all", TestContext.Current.CancellationToken);
+        _isBuilt = true;
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -53,7 +56,18 @@ internal sealed class RunScript : IAsyncDisposable
         await _turn.DisposeAsync();
     }
 
-    private static async Task<FileStream> TakeTurnAsync()
+    /// <summary>Waits until no other test uses the ports of the script, and takes them until the result is disposed.
+    /// </summary>
+    public static async Task<FileStream> TakeTurnAsync()
+    {
+        FileStream turn = await LockAsync();
+        if (Ports.IsFree(9527) && Ports.IsFree(7946)) return turn;
+        await turn.DisposeAsync();
+        Assert.Skip("the ports of ./run.sh are in use on this machine");
+        return turn;
+    }
+
+    private static async Task<FileStream> LockAsync()
     {
         string path = Path.Combine(Path.GetTempPath(), "pinyon-run-script.lock");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -62,6 +62,36 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    public async Task Run_WithoutOneOfItsNodes_GoesOnAndSaysHowToStartItAgain()
+    {
+        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo");
+        await script.ReadyAsync();
+        using var client = new HttpClient();
+
+        await client.PostAsync(new Uri("http://127.0.0.1:9527/leavez"), content: null, Cancellation);
+        string last = await script.Process.LineAsync("  --name node1 ", Cancellation);
+
+        string[] lines = script.Process.Output.Split('\n');
+        string command = $"{lines[Array.IndexOf(lines, last) - 1]}\n{last}";
+        await using var again = RunningProcess.Start("env", ["--chdir", RunScript.Root, "bash", "-c", command]);
+        await again.LineAsync("node1 is ready", Cancellation);
+        foreach (int port in new[] { 9527, 9528 })
+        {
+            string health = await client.GetStringAsync(new Uri($"http://127.0.0.1:{port}/healthz"), Cancellation);
+            health.ShouldContain("\"members\":2", customMessage: again.Output);
+        }
+    }
+
+    [Fact]
+    public async Task Run_WithAListOfMembers_UsesIt()
+    {
+        await using RunScript script = await RunScript.StartAsync(
+            "./run.sh 2 --static node1=127.0.0.1:7946,node2=127.0.0.1:7947");
+
+        await script.ReadyAsync();
+    }
+
+    [Fact]
     public async Task Run_WithAWrongFlag_SaysSoOnce()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh 3 --wings 2");
@@ -74,7 +104,7 @@ public sealed class RunScriptTests
     [Fact]
     public async Task Run_InterruptedDuringTheBuild_EndsAtOnceAndStartsNothing()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh");
+        await using RunScript script = await RunScript.StartAsync("./run.sh", alwaysBuilds: true);
         await script.Process.LineAsync("Building", Cancellation);
 
         Signals.SendInterrupt(script.Process.Id);

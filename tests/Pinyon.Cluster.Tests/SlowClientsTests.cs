@@ -41,38 +41,18 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
     public async Task Request_BeingServedWhileTooManyWait_IsAnswered()
     {
         const int limit = 100;
+        await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
-            "--max-connections", $"{limit}", "--request-timeout", "20s");
-        string key = await KeyOfAsync(cluster, "node3");
-        long calls = await cluster.PeerCallsAsync(cluster.Nodes[0]);
-        Signals.Freeze(cluster.Nodes[2].Process.Id);
-        Task<HttpResponseMessage> served = cluster.GetAsync(cluster.Nodes[0], key);
-        while (await cluster.PeerCallsAsync(cluster.Nodes[0]) == calls)
-        {
-            served.IsCompleted.ShouldBeFalse();
-        }
+            1, "--max-connections", $"{limit}", "--request-timeout", "30s",
+            "--groups", $"users={origin.Address}u/{{key}};load-timeout=30s");
+        Task<HttpResponseMessage> served = cluster.GetAsync(cluster.Nodes[0], "_geecache/users/Ann");
+        await origin.Asked.WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
 
         await using SlowClients slow = await SlowClients.ConnectAsync(cluster.Nodes[0], 1_000, limit);
         served.IsCompleted.ShouldBeFalse();
-        Signals.Thaw(cluster.Nodes[2].Process.Id);
+        origin.Answer();
 
-        (await served).StatusCode.ShouldBe(HttpStatusCode.NotFound);
-    }
-
-    /// <summary>A key that lives on a node: while it is away, all of its keys fail.</summary>
-    private static async Task<string> KeyOfAsync(LocalCluster cluster, string name)
-    {
-        for (int i = 0; ; i++)
-        {
-            var key = $"key-{i}";
-            await cluster.PostAsync(cluster.Nodes[0], $$"""{"{{key}}": 1}""");
-            int owner = await cluster.HolderAsync(key);
-            if (cluster.Nodes[owner].Name == name)
-            {
-                await cluster.DeleteAsync(cluster.Nodes[0], key);
-                return key;
-            }
-        }
+        (await served).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 
     private sealed class SlowClients : IAsyncDisposable

@@ -7,6 +7,21 @@ namespace Pinyon.Cluster.Tests;
 public sealed class StartAndStopTests
 {
     [Fact]
+    public async Task Secret_OfAUserWithoutAHome_CanBeUsed()
+    {
+        await using var node = RunningProcess.Start("bash", ["-c", """
+            unshare --map-user 54321 true || exit 77
+            secret=$(mktemp); trap 'rm $secret' EXIT; openssl rand -hex 32 >$secret
+            unshare --map-user 54321 env -u HOME "$@" --peer-secret-file $secret --check
+            """, "bash", .. ServerNode.Command]);
+
+        int code = await node.ExitAsync(TestContext.Current.CancellationToken);
+
+        Assert.SkipWhen(code == 77, "This machine allows no users of one's own.");
+        code.ShouldBe(0, node.Output);
+    }
+
+    [Fact]
     public async Task Start_WithManyFaults_SaysThemAllAndExitsWith2()
     {
         using var taken = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -32,7 +47,7 @@ public sealed class StartAndStopTests
     public async Task Start_WithSharesThatLeaveAGroupNoMemory_SaysSoAndExitsWith2()
     {
         await using var server = ServerNode.Run(
-            "--http", $"{Ports.Next()}", "--peer", $"{Ports.Next()}",
+            "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}",
             "--memory", "16MB", "--groups", "a;share=0.00001");
         int exit = await server.ExitAsync(TestContext.Current.CancellationToken);
 
@@ -74,7 +89,7 @@ public sealed class StartAndStopTests
         silent.Start();
         int peerPort = Ports.Next();
         await using var server = ServerNode.Run(
-            "--name", "me", "--http", $"{Ports.Next()}", "--peer", $"{peerPort}", "--memory", "16MB",
+            "--name", "me", "--http", $"{Ports.Next()}", "--peer-listen", $"{peerPort}", "--memory", "16MB",
             "--join", $"{silent.LocalEndpoint}");
         while (!await IsOpenAsync(peerPort))   // then it waits for an answer
         {

@@ -30,13 +30,30 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
     public void Dispose() => _client.Dispose();
 
     /// <summary>Asks until the time is over, and waits for all answers.</summary>
-    public async Task<Report> RunAsync(TimeSpan time)
+    public Task<Report> RunAsync(TimeSpan time) => RunWhileAsync(elapsed => elapsed < time);
+
+    /// <summary>Asks during a change and for the second of a lease after it, and waits for all answers.</summary>
+    public async Task<Report> RunDuringAsync(Func<Task> change)
+    {
+        Task changing = ChangeAsync();
+        Report report = await RunWhileAsync(_ => !changing.IsCompleted);
+        await changing;
+        return report;
+
+        async Task ChangeAsync()
+        {
+            await change();
+            await Task.Delay(TimeSpan.FromSeconds(1), Time, TestContext.Current.CancellationToken);
+        }
+    }
+
+    private async Task<Report> RunWhileAsync(Func<TimeSpan, bool> goesOn)
     {
         List<Task> requests = [];
         long start = Time.GetTimestamp();
         _samples.Clear();
         _underWay = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        for (int sent = 0; Time.GetElapsedTime(start) < time;)
+        for (int sent = 0; goesOn(Time.GetElapsedTime(start));)
         {
             int due = (int)(Time.GetElapsedTime(start).TotalSeconds * perSecond);
             while (sent < due) requests.Add(AskAsync(sent++));

@@ -13,6 +13,14 @@ public sealed class TokenTests : IAsyncLifetime
         ("HEAD", "key", "read"),
         ("GET", "sdcs/key", "read"),
         ("GET", "_geecache/default/key", "read"),
+        ("GET", "api?key=key", "read"),
+        ("GET", "cache/default/key", "read"),
+        ("GET", "documents?key=key", "read"),
+        ("GET", "api/get?key=key", "read"),
+        ("GET", "api/set?key=key&expire=1", "write"),
+        ("HEAD", "spring/api/set?key=key&expire=1", "write"),
+        ("GET", "setpeer?peer=node1", "write"),
+        ("POST", "documents", "write"),
         ("POST", "", "write"),
         ("POST", "sdcs/", "write"),
         ("PUT", "key", "write"),
@@ -22,6 +30,11 @@ public sealed class TokenTests : IAsyncLifetime
         ("GET", "explainz/default/key", "admin"),
         ("GET", "leavez", "admin"),   // which it refuses, as it is no POST
         ("GET", "healthz", null),
+        ("GET", "healthz/live", null),
+        ("GET", "ui/", null),
+        ("GET", "ui/api/state", "admin"),
+        ("GET", "ui/api/key?group=default&key=key", "admin"),
+        ("GET", "metrics", "admin"),
     ];
 
     private readonly string _file = Path.GetTempFileName();
@@ -81,8 +94,8 @@ public sealed class TokenTests : IAsyncLifetime
     [Fact]
     public async Task Health_OfAStranger_IsTheStatusAlone()
     {
-        (await TextAsync(token: null)).ShouldBe("""{"status":"ready"}""");
-        (await TextAsync(_tokens["read"])).ShouldBe("""{"status":"ready"}""");
+        (await TextAsync(token: null)).ShouldBe("{\"status\":\"ready\"}\n");
+        (await TextAsync(_tokens["read"])).ShouldBe("{\"status\":\"ready\"}\n");
         (await TextAsync(_tokens["admin"])).ShouldContain("\"name\":\"node1\"");
 
         async Task<string> TextAsync(string? token) =>

@@ -35,7 +35,7 @@ public sealed class EtcdClusterTests
         await first.StartAsync(flags);
 
         await using var second = ServerNode.Run([
-            "--name", first.Name, "--http", $"{Ports.Next()}", "--peer", $"{Ports.Next()}",
+            "--name", first.Name, "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}",
             .. flags,
         ]);
 

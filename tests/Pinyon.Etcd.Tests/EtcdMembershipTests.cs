@@ -1,5 +1,5 @@
 using Pinyon.Membership;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Membership;
 using static Pinyon.Etcd.Tests.EtcdMembers;
 
@@ -54,14 +54,23 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     [Fact]
     public async Task Entry_ThatSomebodyDeleted_IsWrittenAgain()
     {
+        var lease = TimeSpan.FromMinutes(1);
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
-        _members.Join("b", _etcd.Endpoint);
+        _members.Join("b", new EtcdOptions { Endpoints = [_etcd.Endpoint], LeaseTime = lease }, _time);
         await ShowsAsync(a, "a", "b");
 
         await _etcd.ControlAsync("del", KeyOf("b"));
 
+        // A watcher can miss a short state. This one lasts until b's clock moves.
         await ShowsAsync(a, members => members.Last().State is MemberState.Suspect);
-        await ShowsAsync(a, "a", "b");
+        Task written = ShowsAsync(a, "a", "b");
+        while (!written.IsCompleted)
+        {
+            _time.Advance(lease / 3);
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, Cancellation);
+        }
+
+        await written;
     }
 
     [Fact]

@@ -101,6 +101,7 @@ internal sealed class EtcdServer : IAsyncDisposable
     [
         "--name", _name, "--data-dir", _data.FullName, "--log-level", "error", "--logger", "zap",
         "--heartbeat-interval", "50", "--election-timeout", "500",
+        "--unsafe-no-fsync",   // a slow disk would cause elections; the data still survive a kill
         "--listen-client-urls", Address(Endpoint), "--advertise-client-urls", Address(Endpoint),
         "--listen-peer-urls", Address(_peers), "--initial-advertise-peer-urls", Address(_peers),
         "--initial-cluster", cluster, .. _certificates?.ForServer() ?? [],

@@ -23,7 +23,10 @@ public sealed class HttpRequestTests
         }
 
         await cluster.ShouldAnswerAsync();
-        string[] lines = cluster.Nodes[0].Process.Output.Split('\n');
+        RunningProcess node = cluster.Nodes[0].Process;
+        Signals.SendTerminate(node.Id);
+        await node.ExitAsync(Cancellation);   // only then has all of its log arrived
+        string[] lines = node.Output.Split('\n');
         lines.Count(line => line.Contains("was refused with 400")).ShouldBe(sizes.Length);
         lines.ShouldNotContain(line => line.Contains(" warn: ") || line.Contains(" fail: ") || line.Contains("   at "));
     }
@@ -38,6 +41,18 @@ public sealed class HttpRequestTests
 
         (await client.ReadLineAsync()).ShouldStartWith("HTTP/1.1 414");
         await cluster.ShouldAnswerAsync();
+    }
+
+    [Fact]
+    public async Task Bodies_LargeAndOneAfterTheOther_DoNotPileUp()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--memory", "128MB");
+        byte[] body = new byte[60_000_000];
+        for (int i = 0; i < 12; i++)
+        {
+            (await cluster.PostAsync(cluster.Nodes[0], body)).StatusCode.ShouldBe(HttpStatusCode.BadRequest);
+            cluster.Nodes[0].Process.PrivateMemory().ShouldBeLessThan((128 + 64 + 128) << 20);   // P4
+        }
     }
 
     [Theory]

@@ -15,19 +15,18 @@ public sealed class OtherListTests
         using var client = new HttpClient();
 
         // Only the odd one has clients: it learns of the others' ring from their answers.
-        string[] health = ["", ""];
-        for (int i = 0; !Array.TrueForAll(health, text => text.Contains("\"problem\"")); i++)
+        Task said = Task.WhenAll(
+            one.Process.LineAsync(Sentence, cancellation), two.Process.LineAsync(Sentence, cancellation));
+        for (int i = 0; !said.IsCompleted; i++)
         {
             await client.GetAsync(new Uri(one.Http, $"key-{i}"), cancellation);
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, cancellation);
-            health = [await HealthOfAsync(one), await HealthOfAsync(two)];
+            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System, cancellation);   // ten a second
         }
 
-        health.ShouldAllBe(text => text.Contains(Sentence));
-        await one.Process.LineAsync(Sentence, cancellation);
-        await two.Process.LineAsync(Sentence, cancellation);
-
-        Task<string> HealthOfAsync(ServerNode node) =>
-            client.GetStringAsync(new Uri(node.Http, "healthz"), cancellation);
+        await said;
+        foreach (ServerNode node in new[] { one, two })
+        {
+            (await client.GetStringAsync(new Uri(node.Http, "healthz"), cancellation)).ShouldContain(Sentence);
+        }
     }
 }

@@ -2,7 +2,7 @@ using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 

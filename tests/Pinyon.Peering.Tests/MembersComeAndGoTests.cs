@@ -6,15 +6,20 @@ using Pinyon.Peering.Tests.Hosting;
 namespace Pinyon.Peering.Tests;
 
 /// <summary>A member that joins and leaves again and again, over real connections, leaves nothing behind.</summary>
+/// <remarks>Runs alone, because it measures the whole process and forces garbage collections.</remarks>
+[Collection(Alone)]
+[CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class MembersComeAndGoTests : IAsyncLifetime
 {
+    private const string Alone = "members come and go";
+
     /// <summary>Each with a lane, its thread, and an HTTP/2 connection. Virtual time does a thousand
     /// (<c>ViewPublisherTests</c>).</summary>
     private const int Rounds = 200;
 
     private const int TooLongForALane = 200_000;
 
-    /// <summary>The views of all rounds have 50 MB, and other tests of this process have some too.</summary>
+    /// <summary>The views of all rounds have 50 MB.</summary>
     private const long SomeMemory = 20 << 20;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -90,8 +95,7 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
     private Task SetAsync(params Member[] members)
     {
         _list.Set(members);
-        return EventuallyAsync(
-            () => _node.Members.Length == members.Length && !_node.Views.IsChanging, () => "The view does not change.");
+        return _node.Views.CatchUpAsync();
     }
 
     /// <summary>One link stays, because the member says that it still has slots.</summary>
@@ -124,7 +128,7 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
         long began = TimeProvider.System.GetTimestamp();
         while (!holds())
         {
-            TimeProvider.System.GetElapsedTime(began).ShouldBeLessThan(Patience, fault());
+            if (TimeProvider.System.GetElapsedTime(began) > Patience) Assert.Fail(fault());
             await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System, Token);
         }
     }

@@ -8,7 +8,7 @@ using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 

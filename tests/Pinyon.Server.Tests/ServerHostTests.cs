@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Membership;
 using Pinyon.Server.Tests.Configuration;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests;
 
@@ -26,7 +27,7 @@ public sealed class ServerHostTests : IDisposable
         await File.WriteAllTextAsync(file, "me=me.test:1\n", TestContext.Current.CancellationToken);
         using var scene = new Scene();
         WebApplication app = ServerHost.Build(
-            scene.OptionsOf("--name", "me", "--members-file", file, "--memory", "16MB", "--peer", "2"), _time);
+            scene.OptionsOf("--name", "me", "--members-file", file, "--memory", "16MB", "--peer-listen", "2"), _time);
         var source = app.Services.GetRequiredService<IMembership>();
         await WriteAsync("me=me.test:1, you=you.test:1");
         source.Current.Members.Length.ShouldBe(2);
@@ -43,8 +44,8 @@ public sealed class ServerHostTests : IDisposable
         }
     }
     [Theory]
-    [InlineData("--http", "--peer")]
-    [InlineData("--peer", "--http")]
+    [InlineData("--http", "--peer-listen")]
+    [InlineData("--peer-listen", "--http")]
     public async Task Start_PortThatIsTakenSinceTheCheck_IsOneSentenceAndNoLog(string taken, string free)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
@@ -52,7 +53,7 @@ public sealed class ServerHostTests : IDisposable
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
         using var scene = new Scene();
         await using WebApplication app = ServerHost.Build(
-            scene.OptionsOf(taken, $"{port}", free, $"{FreePort()}", "--memory", "16MB"), TimeProvider.System);
+            scene.OptionsOf(taken, $"{port}", free, $"{Ports.Next()}", "--memory", "16MB"), TimeProvider.System);
         using var log = new ErrorLines();
         app.Services.GetRequiredService<ILoggerFactory>().AddProvider(log);
 
@@ -99,13 +100,6 @@ public sealed class ServerHostTests : IDisposable
     [Fact]
     public void StartFaults_OfAnExceptionThatNobodyExpects_AreNone() =>
         StartFaults.Of(new InvalidOperationException()).ShouldBeEmpty();
-
-    private static int FreePort()
-    {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
-    }
 
     private sealed class ErrorLines : ILoggerProvider, ILogger
     {

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Server.Logging;
 
 namespace Pinyon.Server.Tests;
 

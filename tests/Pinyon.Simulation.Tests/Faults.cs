@@ -1,4 +1,4 @@
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -14,11 +14,12 @@ internal static class Faults
     private static readonly TimeSpan LongestJump = TimeSpan.FromMinutes(5);
 
     /// <summary>One of the others, but for changes of members.</summary>
-    public static Task AnyAsync(World world) => world.Random.Next(world.HasLanes ? 7 : 5) switch
+    public static Task AnyAsync(World world) => world.Random.Next(world.HasLanes ? 8 : 6) switch
     {
         0 or 1 => FreezeANodeAsync(world),
         2 or 3 => CutALinkAsync(world),
         4 => SetAClockAsync(world),
+        5 => SplitAsync(world, world.LongestFault),
         _ => BreakConnectionsAsync(world),
     };
 
@@ -39,7 +40,7 @@ internal static class Faults
         SimulatedNode node = world.AnyNode();
         if (node.Time.IsFrozen) return;
         world.Events.AddFault($"{node.Member.Name} freezes");
-        await world.SufferAsync(async () =>
+        await world.Watch.SufferAsync(async () =>
         {
             world.Freeze(node);
             await world.PauseAsync(world.LongestFault);
@@ -56,7 +57,7 @@ internal static class Faults
         bool isBothWays = world.Random.Next(2) == 0;
         string way = $"{from.Member.Name} {(isBothWays ? "<->" : "->")} {to.Member.Name}";
         world.Events.AddFault($"{way} is cut");
-        await world.SufferAsync(async () =>
+        await world.Watch.SufferAsync(async () =>
         {
             world.SetLink(from, to, InProcessLink.Silent, isBothWays);
             await world.PauseAsync(world.LongestFault);
@@ -65,11 +66,27 @@ internal static class Faults
         });
     }
 
+    /// <summary>Drops all messages between one or two nodes and the others.</summary>
+    public static async Task SplitAsync(World world, TimeSpan longest)
+    {
+        await world.PauseAsync(LastBegin);
+        SimulatedNode[] side = [.. new[] { world.AnyNode(), world.AnyNode() }.Distinct()];
+        var ways = side.SelectMany(one => world.Nodes.Except(side).Select(other => (one, other))).ToList();
+        world.Events.AddFault($"a split cuts off {string.Join(" and ", side.Select(node => node.Member.Name))}");
+        await world.Watch.SufferAsync(async () =>
+        {
+            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLink.Silent, isBothWays: true));
+            await world.PauseAsync(longest);
+            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLink.Up, isBothWays: true));
+            world.Events.Add("the split heals");
+        });
+    }
+
     /// <summary>Breaks the connections between two nodes several times, and loses what is under way.</summary>
     public static async Task BreakConnectionsAsync(World world)
     {
         SimulatedNode one = world.AnyNode(), other = world.AnyNode(except: one);
-        await world.SufferAsync(async () =>
+        await world.Watch.SufferAsync(async () =>
         {
             for (int i = world.Random.Next(1, MostBreaks); i > 0; i--)
             {
@@ -84,7 +101,22 @@ internal static class Faults
     public static async Task ReplaceANodeAsync(World world)
     {
         await world.PauseAsync(LastBegin);
-        await world.ReplaceANodeAsync();
+        await world.Changes.ReplaceAsync();
+    }
+
+    /// <summary>Two processes are killed at once, and others start in their places.</summary>
+    public static async Task KillTwoAsync(World world)
+    {
+        await world.PauseAsync(LastBegin);
+        SimulatedNode one = world.AnyNode();
+        await world.Changes.KillAsync(one, world.AnyNode(except: one));
+    }
+
+    /// <summary>One step of a rolling upgrade.</summary>
+    public static async Task UpgradeANodeAsync(World world)
+    {
+        await world.PauseAsync(LastBegin);
+        await world.Changes.UpgradeAsync();
     }
 
     /// <summary>Members leave and return, one after the other.</summary>
@@ -93,7 +125,7 @@ internal static class Faults
         for (int i = 0; i < changes; i++)
         {
             await world.PauseAsync(LastBegin);
-            await world.ChangeMembersAsync();
+            await world.Changes.ChangeListAsync();
         }
     };
 }

@@ -1,4 +1,4 @@
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -7,6 +7,8 @@ internal static class Kinds
 {
     /// <summary>A request has three seconds; a write may wait for a lease and replicas, or be frozen.</summary>
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan LongestSplit = TimeSpan.FromSeconds(20);
 
     /// <summary>Every key is hot, so nodes answer each other's keys from copies (R4).</summary>
     public static Scenario Copies(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
@@ -48,6 +50,19 @@ internal static class Kinds
             Consistency = Consistency.LossyRegister,
         };
 
+    /// <summary>Clients use HybridCache: first levels (R4), and the right to load.</summary>
+    /// <remarks>
+    /// A load that is not kept, because another one was or the owner was lost, still answers its own callers. That is
+    /// no register, but it must never be stale.
+    /// </remarks>
+    public static Scenario Hybrid(Scenario scenario, Origin origin) => scenario with
+    {
+        Factories = origin,
+        MoreGets = 0.7,
+        Consistency = Consistency.LossyNeverStale,
+        Rule = (_, _) => { },   // callers wait as long as factories take
+    };
+
     /// <summary>Members leave, return and start anew.</summary>
     public static Scenario Changing(Scenario scenario, int changes, int replicas, double hotReads = 100) =>
         Group(scenario, hotReads, replicas) with
@@ -70,6 +85,33 @@ internal static class Kinds
         HasOneVersion = false,
     };
 
+    /// <summary>All members restart in turn, each with a newer protocol. No entry is kept twice, none is lost, and no
+    /// request fails (P5).</summary>
+    public static Scenario Upgrading(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 0, Faults.UpgradeANodeAsync) with { Nodes = 3, MayFail = false };
+
+    /// <summary>Two of the three members that keep an entry are killed at once, and no request fails (P5).</summary>
+    public static Scenario Killing(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 2, Faults.KillTwoAsync) with { MayFail = false };
+
+    /// <summary>With one replica, any member is killed while one joins: nothing is lost, no request fails (P5).
+    /// </summary>
+    public static Scenario KillingDuringJoins(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 1, world => world.Changes.KillDuringJoinAsync()) with
+        {
+            MayFail = false,
+            Keys = 8,   // many keys and few writes: what was lost is read before it is written again
+            MoreGets = 0.5,
+            LongestPause = 5 * scenario.LongestPause,
+        };
+
+    /// <summary>Splits that may last until each side takes the other one for dead.</summary>
+    public static Scenario Splitting(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 1, world => Faults.SplitAsync(world, LongestSplit)) with
+        {
+            LongestPause = 12 * scenario.LongestPause,
+        };
+
     /// <inheritdoc cref="Changing"/>
     public static Scenario ChangingWithCopies(Scenario scenario, int changes, int replicas) =>
         Changing(scenario, changes, replicas, hotReads: 0) with
@@ -86,6 +128,15 @@ internal static class Kinds
             Origin = new Origin { Throws = 0.05 },
             MoreGets = 0.3,
             Consistency = Consistency.LossyRegister,
+        };
+
+    /// <summary>One fault alone, in a fast network.</summary>
+    private static Scenario GossipingWith(Scenario scenario, int replicas, Fault fault) =>
+        Group(Gossiping(scenario), hotReads: 100, replicas) with
+        {
+            SlowestMessage = TimeSpan.FromMilliseconds(20),
+            LongShare = 0,   // a node of 1 MB lends only one at a time, and other readers may lose theirs
+            Faults = [fault],
         };
 
     private static Scenario Group(Scenario scenario, double hotReads, int replicas) => scenario with

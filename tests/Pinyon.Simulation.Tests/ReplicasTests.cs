@@ -53,8 +53,8 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         {
             SimulatedNode node = world.AnyNode();
             Member replica = node.Node.Members[node.Node.View.Slots.StandInOf(KeySlot.Of(key.Bytes.Span))];
-            PeerResult owned = await ReadAsync(world.NodeOf(node.Node.OwnerOf(key)), key);
-            PeerResult kept = await ReadAsync(world.NodeOf(replica), key);
+            PeerResult owned = await ReadAsync(world.NodeOf(node.Node.OwnerOf(key)), key, rank: 0);
+            PeerResult kept = await ReadAsync(world.NodeOf(replica), key, rank: 1);
 
             (kept.Status, kept.Version).ShouldBe((owned.Status, owned.Version), $"{key} at {replica}");
             kept.Value.ToArray().ShouldBe(owned.Value.ToArray(), $"{key} at {replica}");
@@ -64,9 +64,9 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         return found;
     }
 
-    private static async Task<PeerResult> ReadAsync(SimulatedNode node, CacheKey key)
+    private static async Task<PeerResult> ReadAsync(SimulatedNode node, CacheKey key, int rank)
     {
-        var header = new PeerHeader(node.Node.Ring, Clock: 0, Final: true, NotAfter: 0);
+        var header = new PeerHeader(node.Node.Ring, Clock: 0, Final: false, NotAfter: 0) { StandIn = rank };
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
         return (await node.Node.Handler.AnswerAsync(request, TestContext.Current.CancellationToken)).Results[0];

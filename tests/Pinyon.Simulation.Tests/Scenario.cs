@@ -1,4 +1,5 @@
-using Pinyon.Testing.Histories;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -47,6 +48,9 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether members find each other by gossip, instead of lists that all get.</summary>
     public bool Gossips { get; init; }
 
+    /// <summary>Whether a request to a node that lives may end with an error (P5).</summary>
+    public bool MayFail { get; init; } = true;
+
     /// <summary>The news of a change of members reaches each node within this.</summary>
     public TimeSpan SlowestNews { get; init; } = TimeSpan.FromMilliseconds(200);
 
@@ -61,6 +65,12 @@ internal sealed record Scenario(string Name)
 
     /// <summary>The origin of the loaders; null = no loaders.</summary>
     public Origin? Origin { get; init; }
+
+    /// <summary>The origin of the factories of clients that use HybridCache; null = they use the group.</summary>
+    public Origin? Factories { get; init; }
+
+    /// <summary>Gets the events of all HybridCaches.</summary>
+    public Action<HybridEvent>? OnEvent { get; init; }
 
     /// <summary>Checks each node after all clients have finished.</summary>
     public Action<SimulatedNode> Ended { get; init; } = _ => { };

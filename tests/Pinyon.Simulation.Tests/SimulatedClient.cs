@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -21,6 +21,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private SimulatedNode? _asked;
 
+    private bool _mayFail;
+
     /// <summary>What a process answers that has ended in the meantime is lost.</summary>
     private bool IsAnswerLost => _asked is { Process.IsStopped: true };
 
@@ -41,7 +43,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
             string key = keys[world.Random.Next(keys.Count)];
             bool isGet = world.Random.NextDouble() < scenario.MoreGets;
             bool isUpdate = scenario.Updates is not Updates.None && world.Random.NextDouble() < UpdateShare;
-            await (isGet ? GetAsync(node, key)
+            await (scenario.Factories is not null ? new HybridRequest(this, world, history, node, key).AskAsync(isGet)
+                : isGet ? GetAsync(node, key)
                 : isUpdate ? new UpdateRequest(this, world, history, node, key).AskAsync(scenario.Updates)
                 : AskAsync(node, key));
         }
@@ -112,7 +115,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         WriteAsync(key, Begin(node, OperationKind.Delete), async () => await node.Group.RemoveAsync(key));
 
     /// <summary>Removes all keys with one request: a delete of each, which may succeed for only some of them.</summary>
-    private async Task RemoveAllAsync(SimulatedNode node, Func<ValueTask> remove)
+    public async Task RemoveAllAsync(SimulatedNode node, Func<ValueTask> remove)
     {
         Operation delete = Begin(node, OperationKind.Delete);
         OperationOutcome outcome = OperationOutcome.Acknowledged;
@@ -132,7 +135,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         }
     }
 
-    private async Task WriteAsync(string key, Operation write, Func<ValueTask> attempt)
+    public async Task WriteAsync(string key, Operation write, Func<ValueTask> attempt)
     {
         CacheException? failure = null;
         try
@@ -150,6 +153,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     public Operation Begin(SimulatedNode node, OperationKind kind, long? value = null)
     {
         _asked = node;
+        _mayFail = world.Scenario.MayFail || node.IsStarting;
         Moment now = history.Now();
         return new Operation
         {
@@ -165,7 +169,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     {
         End = history.Now(),
         Outcome = IsAnswerLost ? OperationOutcome.Unknown : OperationOutcome.Acknowledged,
-        Value = entry is { } found ? long.Parse(Encoding.ASCII.GetString(found.Value.Span)) : null,
+        Value = entry is { } found ? NumberIn(found.Value.Span) : null,
         Version = world.HasOneVersion ? entry?.Version ?? 0 : 0,
     };
 
@@ -176,6 +180,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         {
             _ when IsAnswerLost => OperationOutcome.Unknown,
             null => OperationOutcome.Acknowledged,
+            _ when !_mayFail => throw new InvalidOperationException(
+                $"P5: {operation.Kind} of {operation.Client} at {operation.Start.Time} failed: {error!.Message}"),
             CacheFailure.Late or CacheFailure.NoOwner => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },
@@ -189,6 +195,12 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private CacheValue Bytes(long value, bool isLong = false)
     {
         int length = isLong ? world.Random.Next(LeastLong, MostLong) : 0;
-        return new(Encoding.ASCII.GetBytes(value.ToString().PadLeft(length))) { Tags = world.HasOrigin ? [Tag] : [] };
+        string digits = value.ToString();
+        var bytes = new byte[Math.Max(length, digits.Length)];
+        bytes.AsSpan().Fill((byte)' ');
+        Encoding.ASCII.GetBytes(digits, bytes.AsSpan(^digits.Length));
+        return new(bytes) { Tags = world.HasOrigin ? [Tag] : [] };
     }
+
+    private static long NumberIn(ReadOnlySpan<byte> value) => long.Parse(value[value.IndexOfAnyExcept((byte)' ')..]);
 }

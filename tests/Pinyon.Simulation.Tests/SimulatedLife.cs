@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Pinyon.Routing;
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using Pinyon.Testing;
-using Pinyon.Testing.Histories;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -1,7 +1,8 @@
+using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.Groups;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -13,9 +14,15 @@ internal sealed record SimulatedNode(
     /// <summary>Null: it has a list of members.</summary>
     public GossipMembership? Gossip => Source as GossipMembership;
 
+    /// <summary>Whether it has yet to join: a host lets no client in before.</summary>
+    public bool IsStarting { get; set; }
+
     public Member Member => Node.Self;
 
     public Group Group { get; } = Node.Group(PinyonNodeOptions.DefaultGroup);
+
+    /// <summary>The group as a HybridCache; null before its first use.</summary>
+    public HybridCache? Cache { get; set; }
 
     public GroupOwner Owner { get; } = Node.OwnerFor(PinyonNodeOptions.DefaultGroup);
 }

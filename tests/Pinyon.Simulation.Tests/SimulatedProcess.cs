@@ -8,53 +8,108 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Stands between a node and the network; once it is stopped, nothing comes in or goes out.</summary>
 internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport, IPeerHandler
 {
+    private static readonly AsyncLocal<SimulatedProcess> Answering = new();
+
+    /// <summary>The newest version of the protocol that it says it speaks; it also speaks the one before.</summary>
+    public int Protocol { get; init; } = Member.CurrentProtocol;
+
+    /// <summary>How it has broken P1 or I7; null: it has not.</summary>
+    public string? Offence { get; private set; }
+
     /// <summary>The node.</summary>
     public IPeerHandler? Handler { get; set; }
 
     /// <summary>Called when the node gives a silent member up, also one that is off its list already.</summary>
     public Action? GivesUp { get; init; }
 
-    public bool IsStopped { get; private set; }
+    /// <summary>Gets a line for each call that has ended; null: none are made.</summary>
+    public Action<string>? Trace { get; init; }
+
+    /// <summary>Its writes to other members that have no answer yet.</summary>
+    public List<(string To, PeerRequest Request)> Writes { get; } = [];
+
+    public bool IsStopped => Stopping.IsCancellationRequested;
+
+    public CancellationTokenSource Stopping { get; } = new();
 
     public MessageBudgets Budgets => network.Budgets;
 
-    public PeerHello Hello => Handler!.Hello;
+    public PeerHello Hello => WithVersions(Handler!.Hello);
 
     public IEnumerable<PeerFloors> Floors => Handler!.Floors;
 
-    public void Stop() => IsStopped = true;
+    public void Stop() => Stopping.Cancel();
 
     public void Cleared(PeerFloors floors) => Handler!.Cleared(floors);
 
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
-        new Peer(this, network.Connect(member, observer));
+        new Peer(this, member, network.Connect(member, new Observer(this, observer)));
 
     public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
     {
+        Answering.Value = this;
         PeerReply? reply = IsStopped ? null : await Handler!.AnswerAsync(request, cancellationToken);
         return IsStopped ? throw Ended() : reply!;
     }
 
     private static PeerException Ended() => new(PeerFailure.Unreachable, "The process has ended.");
 
-    private sealed class Peer(SimulatedProcess process, IPeer inner) : IPeer
+    private PeerHello WithVersions(PeerHello hello) =>
+        hello with { Oldest = Math.Max(Member.CurrentProtocol, Protocol - 1), Newest = Protocol };
+
+    private void Check(PeerOperation operation, TimeSpan timeout)
+    {
+        if (operation.IsForOwner() && Answering.Value == this) Offence = $"It has sent on a member's {operation}.";
+        if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Offence = $"A {operation} had no deadline.";
+    }
+
+    private sealed class Observer(SimulatedProcess process, IPeerObserver? link) : IPeerObserver
+    {
+        public PeerHello Hello => process.WithVersions(link?.Hello ?? PeerHello.Unknown);
+
+        public IEnumerable<PeerFloors> Floors => link?.Floors ?? [];
+
+        public void Cleared(PeerFloors floors) => link?.Cleared(floors);
+
+        public void Opened(PeerHello hello) => link?.Opened(hello);
+
+        public void Replied(PeerReply reply) => link?.Replied(reply);
+
+        public void Failed(PeerException fault) => link?.Failed(fault);
+    }
+
+    private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
         // Awaited here: what the node makes of the reply of a lane might continue on the thread pool.
         public async ValueTask<PeerReply> AskAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
             if (process.IsStopped) throw Ended();
+            process.Check(request.Operation, timeout);
+            bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete;
+            if (isWrite) process.Writes.Add((to.Name, request));
             try
             {
-                return await inner.AskAsync(request, timeout, cancellationToken);
+                PeerReply reply = await inner.AskAsync(request, timeout, cancellationToken);
+                process.Trace?.Invoke(MessageText.Of(to, request, reply));
+                return reply;
             }
-            catch (PeerException fault) when (fault.IsSilence)
+            catch (PeerException fault) when (IsLoss(request, fault) || process.Trace is not null)
             {
-                process.GivesUp?.Invoke();
+                process.Trace?.Invoke($"{MessageText.Of(to, request)} fails: {fault.Message}");
+                if (IsLoss(request, fault)) process.GivesUp?.Invoke();
                 throw;
+            }
+            finally
+            {
+                if (isWrite) process.Writes.Remove((to.Name, request));
             }
         }
 
         public void Dispose() => inner.Dispose();
+
+        // A node that leaves does not log it, but still stands in for the member.
+        private static bool IsLoss(PeerRequest request, PeerException fault) => fault.IsSilence
+            || (request is { Operation: PeerOperation.Renew, Header.Ring: 0 } && fault.Failure is PeerFailure.TimedOut);
     }
 }

@@ -1,5 +1,5 @@
-using Pinyon.Testing;
-using Pinyon.Testing.Histories;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -51,6 +51,7 @@ internal static class Simulation
         }
 
         await scenario.Settled(world, world.Keys);
+        world.CheckRequests();
         world.Visit(scenario.Ended);
     }
 }

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -1,52 +1,36 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Cluster;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
-using Pinyon.Testing;
-using Pinyon.Testing.Histories;
-using Pinyon.Testing.Network;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Histories;
+using Pinyon.TestKit.Network;
 
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>Nodes in one process, in virtual time, whose messages are delayed and reordered.</summary>
 internal sealed class World : IAsyncDisposable
 {
-    private const double RestartShare = 0.25;
-
     /// <summary>
     /// The slowest messages of a lane. A ping over a new connection takes six of them, and with slower ones its answer
     /// would not come within its second: every member would be taken for gone.
     /// </summary>
     private static readonly TimeSpan SlowestLane = TimeSpan.FromMilliseconds(150);
 
-    /// <summary>A member notices within this that another one is lost, or was: a silence, and a ping.</summary>
-    private static readonly TimeSpan LongestNotice = TimeSpan.FromSeconds(3);
-
-    /// <summary>Of a process that starts again: the others may have agreed that it is dead.</summary>
-    private static readonly TimeSpan LongestAbsence = TimeSpan.FromSeconds(12);
-
     /// <summary>A node that finds no others begins without them.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
 
-    private static readonly TimeSpan CatchUpInterval = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan JoinStep = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>A replica that missed a write learns of it within this: what cuts members off lasts four seconds, and
-    /// messages take five.</summary>
-    private static readonly TimeSpan LongestCatchUp = TimeSpan.FromMinutes(2);
+    /// <summary>After this no client waits for a process that has ended, and its timers can rest.</summary>
+    private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(10);
 
     private readonly ManualTimeProvider _time;
     private readonly HistoryRecorder _history;
     private readonly INetwork _network;
     private readonly SimulatedGossip _gossip;
-    private readonly Scenario _scenario;
     private readonly SimulatedNode[] _nodes;
     private readonly List<SimulatedNode> _stopped = [];
     private readonly Dictionary<string, int> _appends = [];
-    private readonly int[] _slots;   // of all keys
-    private readonly Member[] _all;
-    private Member[] _members;
-    private bool _isChanging;
-    private string? _restarting;   // it has given everything away, so nothing is lost with it
     private long _values = 100;
 
     public World(Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
@@ -55,8 +39,7 @@ internal sealed class World : IAsyncDisposable
         HasLanes = seed % 2 != 0;
         Events = events;
         Keys = [.. Enumerable.Range(1, scenario.Keys * (scenario.Spells + 1) / 2).Select(i => $"hot-{i}")];
-        _slots = [.. Keys.Select(key => new CacheKey(key).Slot).Distinct()];
-        _scenario = scenario;
+        Scenario = scenario;
         HasOrigin = scenario.Origin is not null;
         HasOneVersion = scenario.HasOneVersion;
         _time = time;
@@ -66,12 +49,22 @@ internal sealed class World : IAsyncDisposable
             ? new SimulatedNetwork(time, () => UpTo(slowest < SlowestLane ? slowest : SlowestLane))
             : new InProcessTransport(time) { Latency = () => UpTo(slowest) };
         _gossip = new SimulatedGossip(this);
-        _all =
+        Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
                 new Member($"node{i}", $"node{i}:7946") { Instance = scenario.Gossips ? (ulong)i : 0 })];
-        _members = [.. _all];
-        _nodes = [.. _all.Select(member => Start(member, _all))];
+        _nodes = [.. all.Select(member => Start(member, all))];
+        Watch = new WorldWatch(this, _nodes, history, time);
+        Changes = new MemberChanges(this, history);
     }
+
+    public Scenario Scenario { get; }
+
+    /// <summary>The last process in each place; it may have ended.</summary>
+    public IReadOnlyList<SimulatedNode> Nodes => _nodes;
+
+    public WorldWatch Watch { get; }
+
+    public MemberChanges Changes { get; }
 
     /// <summary>The only source of randomness.</summary>
     public Random Random { get; }
@@ -87,7 +80,7 @@ internal sealed class World : IAsyncDisposable
     public IReadOnlyList<string> Keys { get; }
 
     /// <inheritdoc cref="Scenario.LongestFault"/>
-    public TimeSpan LongestFault => _scenario.LongestFault;
+    public TimeSpan LongestFault => Scenario.LongestFault;
 
     /// <summary>Whether groups have a loader.</summary>
     public bool HasOrigin { get; }
@@ -101,7 +94,7 @@ internal sealed class World : IAsyncDisposable
     /// <summary>Whether one more append to a key leaves a number of at most 18 digits.</summary>
     public bool MayAppend(string key) => (_appends[key] = _appends.GetValueOrDefault(key) + 1) <= 5;
 
-    private IEnumerable<SimulatedNode> Running => _nodes.Where(node => !node.Process.IsStopped);
+    public IEnumerable<SimulatedNode> Running => _nodes.Where(node => !node.Process.IsStopped);
 
     public SimulatedNode AnyNode(SimulatedNode? except = null)
     {
@@ -110,7 +103,7 @@ internal sealed class World : IAsyncDisposable
     }
 
     /// <summary>Waits until all have found each other, if they gossip.</summary>
-    public Task BeginAsync() => _scenario.Gossips ? WhenSettledAsync(() => { }) : Task.CompletedTask;
+    public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync() : Task.CompletedTask;
 
     /// <summary>Waits for a random time up to a maximum.</summary>
     public Task PauseAsync(TimeSpan longest) => Task.Delay(UpTo(longest), _time);
@@ -145,96 +138,29 @@ internal sealed class World : IAsyncDisposable
         node.Time.Thaw();
     }
 
-    /// <summary>
-    /// Takes a member off the list, puts one back, or lets one leave and start anew; each node learns of it at another
-    /// time.
-    /// </summary>
-    /// <remarks>
-    /// Entries go with their slots, so nothing is lost or stale. Only copies may be read for a lease longer.
-    /// If a member was lost meanwhile, two others may have answered for a slot: that is written down.
-    /// </remarks>
-    /// <returns>Completes when each slot is where it belongs.</returns>
-    public async Task ChangeMembersAsync()
+    /// <summary>Ends a process, whatever it is doing.</summary>
+    public void Stop(SimulatedNode node)
     {
-        Moment start = _history.Now();
-        int losses = Events.Losses;
-        _isChanging = true;
-        _members = Random.NextDouble() < RestartShare ? await WithOneRestartedAsync() : WithOneLessOrMore();
-        var after = new MembershipSnapshot(_members);
-        Events.AddFault($"the members become {string.Join(", ", _members.Select(member => member.Name))}");
-        bool[] wereLost = await Task.WhenAll(_nodes.ToArray().Select(node => TellAsync(node, after)));
-        bool wasAnyLost = wereLost.Contains(true);
-        await WhenSettledAsync(() => wasAnyLost |= IsAnyLost());
-
-        bool isRestart = _restarting is not null;
-        _restarting = null;
-        await PassAsync(_scenario.CopiesOutlive);
-        wasAnyLost |= !isRestart && losses != Events.Losses;
-        bool mayBeStale = wasAnyLost || _scenario.CopiesOutlive > TimeSpan.Zero;
-        if (mayBeStale) WriteDown("members change", start, _history.Now());
+        node.Process.Stop();
+        _network.End(node.Member);
+        _stopped.Add(node);
+        _time.CreateTimer(_ => node.Time.Freeze(), state: null, LongestEnd, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Lets a process leave, or kills it, and starts another one in its place: under its name, which others
-    /// may have taken for dead, or as another member.</summary>
-    /// <remarks>
-    /// The members learn of it from each other, so that for a while each sees another ring. If the process has left,
-    /// clients must not notice.
-    /// </remarks>
-    public async Task ReplaceANodeAsync()
+    /// <summary>Starts a process in the place of one that has ended.</summary>
+    /// <param name="old">The one that has ended.</param>
+    /// <param name="member">The new one.</param>
+    /// <param name="members">Its list, or its seeds.</param>
+    public void Replace(SimulatedNode old, Member member, IReadOnlyList<Member> members)
     {
-        Moment start = _history.Now();
-        int losses = Events.Losses;
-        SimulatedNode old = AnyNode();
-        bool isKilled = Random.Next(2) == 0 && !old.Time.IsFrozen;
-        Events.AddFault($"{old.Member.Name} {(isKilled ? "is killed" : "leaves")}");
-        if (!isKilled)
-        {
-            await old.Node.LeaveAsync();
-            await old.Gossip!.LeaveAsync();
-            _restarting = old.Member.Name;
-        }
-
-        bool isAlone = isKilled && IsAnyBehind();   // with a write that its replica has missed
-        old.Process.Stop();
-        _stopped.Add(old);
-        await PauseAsync(LongestAbsence);
-        int place = Array.IndexOf(_nodes, old);
-        string name = Random.Next(2) == 0 ? old.Member.Name : $"node{_nodes.Length + _stopped.Count}";
-        _all[place] = new Member(name, $"{name}:7946") { Instance = (ulong)Random.NextInt64(1, long.MaxValue) };
-        Events.Add($"{name} starts");
-        _nodes[place] = Start(_all[place], _all, joins: true);
-        bool wasAnyLost = isKilled;
-        await WhenSettledAsync(() => wasAnyLost |= IsAnyLost());
-        _restarting = null;
-        if (wasAnyLost || losses != Events.Losses) WriteDown("a node was replaced", start, _history.Now(), isAlone);
+        Events.Add($"{member.Name} starts");
+        _nodes[Array.IndexOf(_nodes, old)] = Start(member, members, joins: true);
     }
 
-    /// <summary>Lives through a fault, and writes down if a member took another one for lost.</summary>
-    /// <remarks>
-    /// Then a stand-in may have answered in the place of an owner (R6). P3 holds again when all reach each other and
-    /// have what was written meanwhile, and nothing is lost. A fault that no member notices changes nothing at all.
-    /// </remarks>
-    public async Task SufferAsync(Func<Task> fault)
+    /// <summary>Throws if a node has broken a rule of requests between members.</summary>
+    public void CheckRequests()
     {
-        Moment start = _history.Now();
-        Moment end = start;
-        int losses = Events.Losses;
-        bool wasAnyLost = false;
-        Task over = fault();
-        for (TimeSpan calm = default; calm < LongestNotice; calm += CatchUpInterval)
-        {
-            await PassAsync(CatchUpInterval);
-            // One may have been lost since the last look. Where members have changed, an owner may be behind.
-            bool isAnyBehind = IsAnyBehind();
-            bool isAnyLost = IsAnyLost() || losses != Events.Losses || (isAnyBehind && _isChanging);
-            if (isAnyLost || isAnyBehind || !over.IsCompleted) calm = default;
-            if (calm <= CatchUpInterval) end = _history.Now();   // it has become calm since the last look
-            wasAnyLost |= isAnyLost;
-            losses = Events.Losses;
-        }
-
-        await over;
-        if (wasAnyLost) WriteDown("a member was lost", start, end);
+        foreach (SimulatedNode node in _nodes.Concat(_stopped)) node.Process.Offence.ShouldBeNull(node.Member.Name);
     }
 
     public void Visit(Action<SimulatedNode> visitor) => Array.ForEach(_nodes, visitor.Invoke);
@@ -243,48 +169,31 @@ internal sealed class World : IAsyncDisposable
     {
         foreach (SimulatedNode node in _nodes.Concat(_stopped))
         {
+            node.Time.Thaw();
             await node.Node.DisposeAsync();
         }
     }
 
-    private Member[] WithOneLessOrMore()
-    {
-        Member[] gone = [.. _all.Where(member => !_members.Contains(member))];
-        bool isReturn = gone.Length > 0 && (_members.Length == 2 || Random.Next(2) == 0);
-        Member chosen = isReturn ? gone[Random.Next(gone.Length)] : _members[Random.Next(_members.Length)];
-        return isReturn ? [.. _members, chosen] : [.. _members.Where(member => member != chosen)];
-    }
-
-    private async Task<Member[]> WithOneRestartedAsync()
-    {
-        Member old = _members[Random.Next(_members.Length)];
-        Member member = new(old.Name, $"{old.Address}") { Instance = (ulong)Random.NextInt64() };
-        int place = Array.IndexOf(_all, old);
-        Events.Add($"{old.Name} leaves");
-        await _nodes[place].Node.LeaveAsync();
-        _restarting = old.Name;
-        _all[place] = member;
-        Member[] members = [.. _members.Select(each => each == old ? member : each)];
-        _nodes[place].Process.Stop();
-        _stopped.Add(_nodes[place]);
-        Events.Add($"{old.Name} starts anew");
-        _nodes[place] = Start(member, members, joins: true);
-        return members;
-    }
-
     private SimulatedNode Start(Member member, IReadOnlyList<Member> members, bool joins = false)
     {
-        joins |= _scenario.Gossips;
-        var time = new NodeTimeProvider(_time, UpTo(2 * _scenario.ClockError) - _scenario.ClockError);
-        var process = new SimulatedProcess(_network.Join(member, time)) { GivesUp = Events.NoteLoss };
-        IMembership source = _scenario.Gossips
+        joins |= Scenario.Gossips;
+        var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
+        var process = new SimulatedProcess(_network.Join(member, time))
+        {
+            GivesUp = Events.NoteLoss,
+            Trace = MessageText.IsWanted
+                ? line => Console.WriteLine($"{_time.Elapsed.TotalSeconds,7:F3} s  {member.Name} {line}")
+                : null,
+            Protocol = member.Protocol,
+        };
+        IMembership source = Scenario.Gossips
             ? new GossipMembership(
                 new GossipOptions { Self = member, Seeds = [.. members.Select(each => each.Address)] },
                 _gossip.From(member, process),
                 time,
                 NullLogger.Instance)
             : new MutableMembership(members);
-        PinyonNodeOptions options = _scenario.Configure(new PinyonNodeOptions
+        PinyonNodeOptions options = Scenario.Configure(new PinyonNodeOptions
         {
             Name = member.Name,
             Membership = source,
@@ -294,7 +203,7 @@ internal sealed class World : IAsyncDisposable
             LoggerFactory = new LossLog(member.Name, process, Events),
             WaitsForJoin = joins,
         });
-        if (_scenario.Origin is { } origin)
+        if (Scenario.Origin is { } origin)
         {
             var loader = new SimulatedLoader(member.Name, this, origin, _history, time);
             options = options with { Groups = [.. options.Groups.Select(loader.AddTo)] };
@@ -312,83 +221,20 @@ internal sealed class World : IAsyncDisposable
     /// <summary>As a host does it: a node knows others before it asks them for its slots.</summary>
     private async Task JoinAsync(SimulatedNode node)
     {
-        for (TimeSpan waited = default; waited < LongestJoin && _scenario.Gossips; waited += CatchUpInterval)
+        node.IsStarting = true;
+        for (TimeSpan waited = default; waited < LongestJoin && Scenario.Gossips; waited += JoinStep)
         {
             if (node.Source.Current.Members.Length > 1) break;
-            await PassAsync(CatchUpInterval);
+            await PassAsync(JoinStep);
         }
 
         await node.Node.JoinAsync();
+        node.IsStarting = false;
     }
-
-    /// <returns>Whether a member was lost while the node learned of the change.</returns>
-    private async Task<bool> TellAsync(SimulatedNode node, MembershipSnapshot members)
-    {
-        bool wasLost = false;
-        await PauseAsync(_scenario.SlowestNews);
-        ((MutableMembership)node.Source).Set(members);
-        while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.Members))
-        {
-            await PassAsync(TimeSpan.FromMilliseconds(1));
-            wasLost |= IsAnyLost();
-        }
-
-        return wasLost;
-    }
-
-    /// <summary>Writes down a time in which a key may have two members that answer for it.</summary>
-    private void WriteDown(string what, Moment start, Moment end, bool mayLose = false)
-    {
-        foreach (string key in Keys)
-        {
-            _history.Add(key, new Operation
-            {
-                Client = what,
-                Kind = OperationKind.Change,
-                Start = start,
-                End = end,
-                Outcome = mayLose ? OperationOutcome.Unknown : OperationOutcome.Failed,
-            });
-        }
-    }
-
-    private async Task WhenSettledAsync(Action look)
-    {
-        for (TimeSpan waited = default; !IsSettled(); waited += CatchUpInterval)
-        {
-            if (waited > LongestCatchUp) throw new InvalidOperationException($"Not settled: {Unsettled()}");
-            await PassAsync(CatchUpInterval);
-            look();
-        }
-    }
-
-    /// <summary>Whether all who gossip see each other, the slot of each key is held by its owner alone, and replicas
-    /// have what they missed.</summary>
-    private bool IsSettled() => !IsAnyBehind() && (!_scenario.Gossips || DoAllAgree())
-        && _slots.All(slot => Running.All(node => node.Node.View.IsMine(slot) == node.Node.View.IsOwner(slot)));
-
-    private bool DoAllAgree()
-    {
-        string[] names = [.. Running.Select(node => node.Member.Name).Order(StringComparer.Ordinal)];
-        return Running.All(node => names.SequenceEqual(node.Node.Members.Select(member => member.Name)));
-    }
-
-    private string Unsettled() => string.Join("; ", _slots.Select(slot =>
-        $"slot {slot}: " + string.Join(", ", Running.Select(node => $"{node.Member.Name} {node.Node.View.States[slot]}"
-            + (node.Node.View.IsOwner(slot) ? " (owner)" : ""))))) + (IsAnyBehind() ? "; a replica is behind" : "");
-
-    /// <summary>Whether a member takes another one for lost, or two answer for one slot because one of them was.
-    /// </summary>
-    private bool IsAnyLost() => Running.Any(node => node.Node.View.Links.Any(link =>
-            link.State is LinkState.Down && link.Member.Name != _restarting))
-        || _slots.Any(slot => Running.Count(node => node.Node.View.IsMine(slot)) > 1);
-
-    /// <summary>Whether a replica has missed a write, of any key, and does not have it yet.</summary>
-    private bool IsAnyBehind() => Running.Any(node => node.Node.Views.Current.Links.Any(link => !link.Missed.IsEmpty));
 
     private void SetLinks(SimulatedNode node, InProcessLink link)
     {
-        foreach (SimulatedNode other in _nodes.Where(other => other != node))
+        foreach (SimulatedNode other in _nodes.Union(_stopped).Where(other => other.Member.Name != node.Member.Name))
         {
             SetLink(node, other, link, isBothWays: true);
         }

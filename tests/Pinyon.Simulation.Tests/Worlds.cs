@@ -8,6 +8,9 @@ namespace Pinyon.Simulation.Tests;
 /// </remarks>
 internal static class Worlds
 {
+    /// <summary>From this seed on, clients use HybridCache.</summary>
+    public const int FirstHybrid = 1_000_000;
+
     private const int Spells = 6;
 
     private static readonly Origin Origin = new()
@@ -34,15 +37,36 @@ internal static class Worlds
         ("members, replicas and copies", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 1)),
         ("gossip", Kinds.Gossiping),
         ("members, replicas and loaders", static basis => Kinds.ChangingWithLoaders(basis, 1, replicas: 1)),
+        ("gossip and a rolling upgrade", Kinds.Upgrading),
+        ("gossip and two kills at once", Kinds.Killing),
+        ("gossip and a kill during a join", Kinds.KillingDuringJoins),
+        ("gossip and long splits", Kinds.Splitting),
+    ];
+
+    private static readonly Origin Factories = new()
+    {
+        Throws = 0.1,
+        Hangs = 0.02,
+        Hanging = TimeSpan.FromSeconds(12),   // longer than the right to load lasts
+        LongestLife = TimeSpan.FromSeconds(20),
+    };
+
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] Hybrid =
+    [
+        ("hybrid", static basis => Kinds.Hybrid(basis, Factories)),
+        ("hybrid with replicas", static basis => Kinds.Hybrid(Kinds.Replicas(basis), Factories)),
+        ("hybrid with members", static basis => Kinds.Hybrid(Kinds.ChangingWithCopies(basis, 1, 0), Factories)),
+        ("hybrid with both", static basis => Kinds.Hybrid(Kinds.ChangingWithCopies(basis, 1, 1), Factories)),
     ];
 
     /// <summary>The names of the kinds.</summary>
-    public static IEnumerable<string> Names => All.Select(kind => kind.Name);
+    public static IEnumerable<string> Names => All.Concat(Hybrid).Select(kind => kind.Name);
 
     public static Scenario Of(int seed)
     {
         // Odd seeds have lanes, even ones single messages (Simulation): each kind gets both.
-        (string name, Func<Scenario, Scenario> make) = All[seed / 2 % All.Length];
+        var kinds = seed < FirstHybrid ? All : Hybrid;
+        (string name, Func<Scenario, Scenario> make) = kinds[seed / 2 % kinds.Length];
         var random = new Random(seed);
         var basis = new Scenario(name)
         {

@@ -37,7 +37,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [Fact]
     public async Task Seeds_InAnotherProcess_GiveTheSameTrace()
     {
-        string[] command = ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "28", "--threads"];
+        string[] command = ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--threads"];
 
         string[] traces = await Task.WhenAll(TraceAsync([.. command, "1"]), TraceAsync([.. command, "2"]));
 

@@ -32,6 +32,18 @@ public sealed class MaxEntriesTests
         }
     }
 
+    [Theory]
+    [MemberData(nameof(Policies))]
+    public void Write_MaxEntriesFarAboveWhatFits_UsesTheBudget(EvictionPolicyKind policy)
+    {
+        using var store = new EntryStore(
+            new StoreOptions { BudgetBytes = 1 << 20, Eviction = policy, MaxEntries = int.MaxValue });
+        for (int i = 0; i < 100_000; i++) store.Put($"key{i}", "value").Status.ShouldBe(WriteStatus.Stored);
+
+        store.Statistics.Bytes.ShouldBeLessThanOrEqualTo(1 << 20);
+        store.Statistics.Entries.ShouldBeGreaterThan(8_000);
+    }
+
     [Fact]
     public void Write_TheCaseThatWasReported_HoldsNoMore()
     {

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
 

@@ -1,5 +1,5 @@
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests;

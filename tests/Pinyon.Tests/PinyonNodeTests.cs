@@ -1,7 +1,7 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Store;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests;

@@ -1,5 +1,5 @@
 using Pinyon.Membership;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Observation;
 

@@ -18,6 +18,7 @@ internal static class ReplyResults
     // CopyFor     ms i64
     // Facts       length i64 | old version u64 | time to idle ms i64
     // Page        next u64 | count i64 | number of keys u32 | for each: length u16 | key
+    // Expired     nothing more
 
     /// <summary>Bytes of a result that has a status only.</summary>
     public const int SmallestSize = 1 + sizeof(ushort);
@@ -38,8 +39,9 @@ internal static class ReplyResults
         CopyFor = 1 << 6,
         Facts = 1 << 7,
         Page = 1 << 8,
+        Expired = 1 << 9,
         Details = Facts | Page,
-        All = (Page << 1) - 1,
+        All = (Expired << 1) - 1,
     }
 
     /// <summary>Bytes of a result, without its value.</summary>
@@ -114,6 +116,7 @@ internal static class ReplyResults
             fields.HasFlag(Fields.Owner) ? ReadOwner(ref message) : null)
         {
             Stream = stream,
+            IsExpired = fields.HasFlag(Fields.Expired),
             IsHot = fields.HasFlag(Fields.Hot),
             CopyFor = fields.HasFlag(Fields.CopyFor) ? message.ReadInt64() : 0,
         };
@@ -135,6 +138,7 @@ internal static class ReplyResults
         | (result.TimeToLive == 0 ? Fields.None : Fields.TimeToLive)
         | (result.Owner is null ? Fields.None : Fields.Owner)
         | (result.IsHot ? Fields.Hot : Fields.None)
+        | (result.IsExpired ? Fields.Expired : Fields.None)
         | (result.CopyFor == 0 ? Fields.None : Fields.CopyFor)
         | (result.Facts is null ? Fields.None : Fields.Facts)
         | (result.Page is null ? Fields.None : Fields.Page);

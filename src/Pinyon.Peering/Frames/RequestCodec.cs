@@ -143,9 +143,10 @@ internal static class RequestCodec
     {
         int most = operation switch
         {
+            PeerOperation.Claim or PeerOperation.Extend or PeerOperation.Release or PeerOperation.Deliver => 1,
             PeerOperation.Renew => 0,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.Take
-                or PeerOperation.Give => 1,
+                or PeerOperation.Give or PeerOperation.Publish => 1,
             _ => MaxItems,
         };
         items = [];

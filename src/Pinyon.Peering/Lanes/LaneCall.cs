@@ -25,6 +25,9 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
     /// <summary>Cancelled when the caller leaves; set before the request is sent.</summary>
     public CancellationToken Leaving { get; set; }
 
+    /// <summary>Whether its caller waits on a thread of its own, which completing the call only wakes.</summary>
+    public bool IsBlocking { get; set; }
+
     /// <summary>Ends the call when its caller leaves.</summary>
     public void Watch()
     {
@@ -99,7 +102,7 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
     private void Leave(CancellationToken cancellationToken)
     {
         // Before the call ends: it may then be used again, as soon as this callback returns.
-        uint? waiting = Request?.Operation is PeerOperation.Load ? Number : null;
+        uint? waiting = Request?.Operation.WaitsForLoads() == true ? Number : null;
         if (calls.Leave(this, new OperationCanceledException(cancellationToken)) && waiting is { } number)
         {
             calls.Left?.Invoke(number);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using Pinyon.Blocking;
 using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peers;
@@ -59,6 +60,15 @@ internal sealed class LaneClient
         _pulse = new LanePulse(this, options);
     }
 
+    /// <summary>Fetches the reply to a request that was too long for its lane.</summary>
+    /// <param name="ticket">What the member keeps it under.</param>
+    /// <param name="request">The request that it answers.</param>
+    /// <param name="timeout">The time that the request has left.</param>
+    /// <param name="cancellationToken">Cancelled when its caller leaves.</param>
+    /// <exception cref="PeerException">The reply did not come. The request may have been carried out.</exception>
+    public delegate ValueTask<PeerReply> ParkedFetch(
+        ulong ticket, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
+
     public bool IsOver => Volatile.Read(ref _end) is not null;
 
     /// <summary>The version that both sides speak; 0 before the member has answered the hello.</summary>
@@ -89,7 +99,9 @@ internal sealed class LaneClient
         }
 
         call.Leaving = cancellationToken;
+        bool isBlocking = call.IsBlocking = SynchronizationContext.Current is BlockingCall;
         ValueTask<PeerReply> answer = call.Answer;
+        if (request.Operation is PeerOperation.Give) Output.Add(_observer?.Floors ?? []);
         if (!Output.TryAdd(call.Number, LaneKind.Request, request, RequestCodec.Write))
         {
             string words = $"the request is longer than the {LaneFrame.MaxLength} bytes of a lane";
@@ -97,6 +109,7 @@ internal sealed class LaneClient
             return answer;
         }
 
+        if (isBlocking) Output.Flush();   // its thread may be corked, and is about to wait
         call.Watch();
         return answer;
     }

@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Lanes;
 /// <summary>Sends the frames of many threads in few writes, without delaying any frame to fill a batch.</summary>
 /// <remarks>
 /// A thread that finds the output idle sends its frame at once; frames that arrive during a write leave with the next
-/// one. A thread that is about to add several frames can cork: its frames then leave together when it uncorks.
+/// one. A thread that is about to add several frames uses a <see cref="LaneCork"/>.
 /// </remarks>
 /// <param name="onFault">
 /// Called once, when sending has failed; with a <see cref="TimeoutException"/> if the other side does not read.
@@ -28,7 +28,6 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
     private LaneBuffer _waiting = new();
     private LaneBuffer _leaving = new();
     private Stream? _stream;
-    private int _corkedBy;
     private int _gatheredBy;
     private int _corked;
 
@@ -56,6 +55,12 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         }
 
         _ = SendAsync(first);
+    }
+
+    /// <summary>Adds what was cleared here, before what is added next.</summary>
+    public void Add(IEnumerable<PeerFloors> floors)
+    {
+        foreach (PeerFloors group in floors) TryAdd(0, LaneKind.Floors, group, FloorsCodec.Write);
     }
 
     /// <summary>Adds a frame without a message.</summary>
@@ -88,23 +93,12 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         return true;
     }
 
-    /// <summary>Holds back the frames of this thread until it uncorks, but not those of other threads.</summary>
-    public void Cork()
+    /// <summary>Sends the frames that were held back.</summary>
+    public void Flush()
     {
         lock (_lock)
         {
-            _corkedBy = Environment.CurrentManagedThreadId;
-            _corked = 0;
-        }
-    }
-
-    public void Uncork() => Uncork(ref _corkedBy);
-
-    private void Uncork(ref int thread)
-    {
-        lock (_lock)
-        {
-            thread = 0;
+            _gatheredBy = 0;
             if (_isSending || _waiting.Length == 0)
             {
                 return;
@@ -128,16 +122,13 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         }
 
         // The scheduler is hidden: sending must not wait for it.
-        new Task(static output => ((LaneOutput)output!).Uncork(ref ((LaneOutput)output)._gatheredBy), this,
-            TaskCreationOptions.HideScheduler).Start(threads);
+        new Task(static output => ((LaneOutput)output!).Flush(), this, TaskCreationOptions.HideScheduler)
+            .Start(threads);
     }
 
     // The other side can start on these frames while this thread adds more.
-    private bool IsCorkedLocked()
-    {
-        int thread = Environment.CurrentManagedThreadId;
-        return (thread == _corkedBy || thread == _gatheredBy) && ++_corked % CorkedFrames != 0;
-    }
+    private bool IsCorkedLocked() =>
+        ++_corked < CorkedFrames && (LaneCork.TryHold(this) || Environment.CurrentManagedThreadId == _gatheredBy);
 
     private async Task SendAsync(LaneBuffer? leaving)
     {
@@ -172,6 +163,7 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
     {
         lock (_lock)
         {
+            _corked = 0;
             _isSending = _waiting.Length > 0;
             if (!_isSending)
             {

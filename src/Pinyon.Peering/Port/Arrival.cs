@@ -83,6 +83,12 @@ internal sealed class Arrival : IDisposable
     {
         if (_handshake is null)
         {
+            Span<byte> first = stackalloc byte[1];
+            if (Socket.Receive(first, SocketFlags.Peek) > 0 && first[0] == LaneHello.Preface[0])
+            {
+                throw new IOException("It has no secret and no certificate. If it is a member, give it the cluster's.");
+            }
+
             _handshake = ShakeHandsAsync(identity);
         }
         else

@@ -55,7 +55,10 @@ internal sealed class PeerDoor : IConnectionListener
     /// <param name="port">Answers what comes by lane.</param>
     /// <param name="options">Who may connect, and how many at once.</param>
     /// <param name="isMember">Whether places are kept for connections from an address.</param>
-    public PeerDoor(IPEndPoint endpoint, LanePort port, PeeringOptions options, Func<EndPoint?, bool> isMember)
+    /// <param name="bound">A socket that listens there already.</param>
+    public PeerDoor(
+        IPEndPoint endpoint, LanePort port, PeeringOptions options,
+        Func<EndPoint?, bool> isMember, Socket? bound = null)
     {
         _port = port;
         _identity = options.Identity;
@@ -63,7 +66,8 @@ internal sealed class PeerDoor : IConnectionListener
         _isMember = isMember;
         _lanes = new Places<LaneSession>(_most, lane => isMember(lane.From));
         _others = Channel.CreateBounded<ConnectionContext>(_most);
-        _listener = Listen(endpoint);
+        _listener = bound ?? Listen(endpoint);
+        _listener.Blocking = false;
         _contexts = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(), port.Logger);
         EndPoint = _listener.LocalEndPoint!;
         new Thread(Run) { Name = "pinyon peer door", IsBackground = true }.UnsafeStart();
@@ -115,7 +119,6 @@ internal sealed class PeerDoor : IConnectionListener
         {
             Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
             listener.Listen();
-            listener.Blocking = false;
             return listener;
         }
         catch (SocketException fault) when (fault.SocketErrorCode is SocketError.AddressAlreadyInUse)

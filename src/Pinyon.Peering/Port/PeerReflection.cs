@@ -26,15 +26,15 @@ internal static class PeerReflection
     {
     }
 #else
+    // The bulk service has no generated class by which the package would find it.
+    private static Google.Protobuf.Reflection.ServiceDescriptor[] Known =>
+        [.. BulkReflection.Descriptor.Services, Health.Descriptor, ServerReflection.Descriptor];
+
     public static void AddTo(IServiceCollection services)
     {
-        // The bulk service has no generated class by which the package would find it.
-        Google.Protobuf.Reflection.ServiceDescriptor[] known =
-        [
-            .. BulkReflection.Descriptor.Services, Health.Descriptor, ServerReflection.Descriptor,
-        ];
-        services.AddSingleton(new ReflectionServiceImpl(known));
-        services.AddSingleton(new ReflectionV1ServiceImpl(known));
+        // Made at the first call: most nodes never get one, and need not build the descriptors.
+        services.AddSingleton(static _ => new ReflectionServiceImpl(Known));
+        services.AddSingleton(static _ => new ReflectionV1ServiceImpl(Known));
         services.AddGrpcReflection();
     }
 

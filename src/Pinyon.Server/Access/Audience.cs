@@ -6,6 +6,9 @@ internal enum Audience
     /// <summary>Who may read, and with other methods than GET and HEAD who may write.</summary>
     Clients,
 
+    /// <summary>Who may write: on these paths GET changes something too.</summary>
+    Writers,
+
     /// <summary>Who may see the cluster and change it.</summary>
     Operators,
 

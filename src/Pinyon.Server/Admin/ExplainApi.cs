@@ -1,12 +1,12 @@
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Admin;
 
 /// <summary><c>GET /explainz/{group}/{key}</c>: the owner of a key, and the state of its entry there.</summary>
 /// <param name="keyspaces">The groups of this node by name.</param>
-internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces) : IHttpApi
+internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces)
 {
-    /// <inheritdoc/>
     public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path) =>
         GroupKeyPath.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) is { } fault
             ? Replies.FaultAsync(context, fault)
@@ -15,6 +15,6 @@ internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces
     private static async Task ExplainAsync(HttpContext context, Keyspace keyspace, CacheKey key)
     {
         KeyExplanation explanation = await keyspace.ExplainAsync(key, context.RequestAborted);
-        await context.Response.WriteAsJsonAsync(ExplainReport.Of(explanation), ReportJson.Default.ExplainReport);
+        await Replies.JsonAsync(context, ExplainReport.Of(explanation), ReportJson.Default.ExplainReport);
     }
 }

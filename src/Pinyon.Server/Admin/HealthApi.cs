@@ -1,21 +1,20 @@
 using Pinyon.Server.Access;
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Admin;
 
 /// <summary><c>GET /healthz</c>: that the node is ready, and which cluster it sees. Where clients have tokens, only one
-/// with the right admin learns more than the status.</summary>
+/// with the admin right learns more than the status.</summary>
 /// <param name="report">Describes the node as it is now.</param>
 /// <param name="access">Knows what each request may do.</param>
-internal sealed class HealthApi(Func<HealthReport> report, ClientAccess access) : IHttpApi
+internal sealed class HealthApi(Func<HealthReport> report, ClientAccess access)
 {
-    /// <inheritdoc/>
-    public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
+    public Task AnswerAsync(HttpContext context)
     {
         bool isOperator = access.RightsOf(context.Request.Headers.Authorization) is { } held
             && held.HasFlag(Rights.Admin);
         HealthReport all = report();
-        return context.Response.WriteAsJsonAsync(
-            isOperator ? all : new HealthReport(all.Status), ReportJson.Default.HealthReport);
+        return Replies.JsonAsync(
+            context, isOperator ? all : new HealthReport(all.Status), ReportJson.Default.HealthReport);
     }
 }

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 namespace Pinyon.Server.Admin;
 
 /// <summary>The answer to <c>/healthz</c>. What is null is left out.</summary>
-/// <param name="Status">Always <c>ready</c>: a node that is not ready does not listen.</param>
+/// <param name="Status">Always <c>ready</c>: a node that listens answers every key, also while slots move.</param>
 /// <param name="Name">This node's name.</param>
 /// <param name="Members">The number of members of the cluster.</param>
 /// <param name="Ring">Fingerprint of the slot table, 16 hexadecimal digits; equal on members that agree.</param>

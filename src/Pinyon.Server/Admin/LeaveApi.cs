@@ -1,6 +1,7 @@
 using System.Net;
 using Pinyon.Server.Access;
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Admin;
 
@@ -11,13 +12,12 @@ namespace Pinyon.Server.Admin;
 /// </remarks>
 /// <param name="access">Knows whether clients have tokens.</param>
 /// <param name="lifetime">The process.</param>
-internal sealed class LeaveApi(ClientAccess access, IHostApplicationLifetime lifetime) : IHttpApi
+internal sealed class LeaveApi(ClientAccess access, IHostApplicationLifetime lifetime)
 {
     private const string NotFromHere =
         "Without tokens (--tokens), only a program on the node's own machine may ask it to leave.";
 
-    /// <inheritdoc/>
-    public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
+    public Task AnswerAsync(HttpContext context)
     {
         if (!HttpMethods.IsPost(context.Request.Method)) return Replies.WrongMethodAsync(context, "POST");
         bool isFromHere = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)

@@ -1,12 +1,11 @@
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary><c>GET /statz</c>: what the node has counted since it started.</summary>
+/// <summary><c>GET /statz</c>: what the node has counted since it started, with a line for each counter.</summary>
 /// <param name="report">Reads the counters.</param>
-internal sealed class StatisticsApi(Func<StatisticsReport> report) : IHttpApi
+internal sealed class StatisticsApi(Func<StatisticsReport> report)
 {
-    /// <inheritdoc/>
-    public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        context.Response.WriteAsJsonAsync(report(), ReportJson.Default.StatisticsReport);
+    public Task AnswerAsync(HttpContext context) =>
+        Replies.JsonAsync(context, report(), StatisticsJson.Default.StatisticsReport);
 }

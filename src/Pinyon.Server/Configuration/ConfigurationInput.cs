@@ -1,5 +1,6 @@
 using System.Collections;
-using Pinyon.AspNetCore;
+using System.Net;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
@@ -19,11 +20,17 @@ internal sealed record ConfigurationInput
     /// <summary>The most bytes that entries and large messages may have together.</summary>
     public required long AvailableMemory { get; init; }
 
+    /// <summary>The same if no other process took any: <c>--check</c> may run beside a node.</summary>
+    public required long WholeMemory { get; init; }
+
     /// <summary>The most files and sockets that the process may have open.</summary>
     public required int MaxDescriptors { get; init; }
 
     /// <summary>Returns what keeps this process from listening at an address, or null.</summary>
     public required Func<BindAddress, string?> Probe { get; init; }
+
+    /// <summary>Lists the addresses of this machine or container.</summary>
+    public Func<IEnumerable<IPAddress>> OwnAddresses { get; init; } = () => [];
 
     public static ConfigurationInput FromProcess(IReadOnlyList<string> arguments) => new()
     {
@@ -34,7 +41,9 @@ internal sealed record ConfigurationInput
         Directory = System.Environment.CurrentDirectory,
         HostName = System.Environment.MachineName,
         AvailableMemory = MemoryFit.Available,
+        WholeMemory = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes,
         MaxDescriptors = DescriptorFit.Limit,
         Probe = address => address.FindProblem(),
+        OwnAddresses = OwnAddress.OfInterfaces,
     };
 }

@@ -11,11 +11,14 @@ internal sealed record ConfigurationResult(string? Text, ServerOptions? Options,
     /// <summary>What belongs to the text, but not into a file with it: print it on the error output.</summary>
     public string? Note { get; init; }
 
+    /// <summary>Where <c>--health</c> asks; null: that flag is not there.</summary>
+    public Uri? Health { get; init; }
+
     public static ConfigurationResult Answer(string text) => new(text, null, []);
 
     public static ConfigurationResult Ready(ServerOptions options) => new(null, options, []);
 
     /// <param name="faults">Sentences without a full stop; a question mark is already there.</param>
     public static ConfigurationResult Refused(IEnumerable<string> faults) =>
-        new(null, null, [.. faults.Select(fault => fault.EndsWith('?') ? fault : fault + ".")]);
+        new(null, null, [.. faults.Distinct().Select(fault => fault.EndsWith('?') ? fault : fault + ".")]);
 }

@@ -1,7 +1,8 @@
 using Pinyon.AspNetCore;
 using Pinyon.Peering;
+using Pinyon.Server.Configuration.Groups;
+using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;
-using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
 
@@ -18,7 +19,7 @@ internal sealed class FlagWords(SettingReader settings, Setting members) : Value
         [nameof(PinyonOptions.Members)] = members,
         [nameof(PinyonOptions.Join)] = MemberSettings.Join,
         [nameof(PinyonOptions.Advertise)] = MemberSettings.Advertise,
-        [nameof(PinyonOptions.PeerEndPoint)] = Settings.Peer,
+        [nameof(PinyonOptions.PeerEndPoint)] = Settings.PeerListen,
         [nameof(PinyonOptions.PeerSecretFile)] = MemberSettings.PeerSecretFile,
         [nameof(PinyonOptions.PeerCertificate)] = MemberSettings.PeerCert,
         [Certificate + nameof(PeerCertificateFiles.Certificate)] = MemberSettings.PeerCert,

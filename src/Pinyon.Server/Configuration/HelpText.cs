@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Table;
 
 namespace Pinyon.Server.Configuration;
@@ -18,6 +19,8 @@ internal static class HelpText
         Information
           --help, -h, -?   Prints this text.
           --version        Prints the version.
+          --health         Asks the node that runs with the same settings whether it
+                           is ready; exit code 1 if it is not.
           --new-token NAME:RIGHTS
                            Makes a token for a client, and prints its line for the
                            file of --tokens. RIGHTS are read, write, admin, with
@@ -38,6 +41,7 @@ internal static class HelpText
 
         Exit codes
           0  stopped on request, or printed this text or the version
+          1  --check: the configuration is good, but a loader failed
           2  the configuration is wrong: every fault is printed, nothing is started
 
         Examples
@@ -45,8 +49,8 @@ internal static class HelpText
             pinyon-server --memory 1GB
 
           Two members on one machine, each in a terminal of its own:
-            pinyon-server --name n1 --http 9527 --peer 7946
-            pinyon-server --name n2 --http 9528 --peer 7947 --join 127.0.0.1:7946
+            pinyon-server --name n1 --http 9527 --peer-listen 7946
+            pinyon-server --name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946
 
         """;
 
@@ -68,6 +72,14 @@ internal static class HelpText
                 Append(text, Usage(setting), column, setting.Meaning);
                 Append(text, "", column, $"{setting.EnvironmentName}; default: {setting.DefaultInWords}");
             }
+        }
+
+        text.Append("\nWords of a group, as in --groups 'users;ttl=60s;share=2'\n");
+        foreach (GroupWord word in GroupWords.All)
+        {
+            string meaning = word.Meaning.Replace("`", "", StringComparison.Ordinal);
+            Append(text, $";{word.Name}=", column, meaning);
+            if (word.Default is not null) Append(text, "", column, $"default: {word.Default}");
         }
 
         return text.Append(Tail).ToString();

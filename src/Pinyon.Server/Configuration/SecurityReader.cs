@@ -3,9 +3,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Etcd;
 using Pinyon.Peering;
 using Pinyon.Server.Access;
+using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;
 using Pinyon.Server.Configuration.Values;
-using static Pinyon.Server.Configuration.SettingReader;
+using static Pinyon.Server.Configuration.Sources.SettingReader;
 
 namespace Pinyon.Server.Configuration;
 
@@ -43,7 +44,7 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
     public PeerSecurity ReadPeers()
     {
         int before = faults.Count;
-        string? secret = CheckedPathOf(settings.Read(MemberSettings.PeerSecretFile));
+        string? secret = ReadSecretFile();
         string? certificate = CheckedPathOf(settings.Read(MemberSettings.PeerCert));
         string? key = CheckedPathOf(settings.Read(MemberSettings.PeerKey));
         string? authority = CheckedPathOf(settings.Read(MemberSettings.PeerCa));
@@ -76,6 +77,21 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
         };
         if (options.FindFault() is { } fault) faults.Add($"{endpoints.Subject} cannot be used: {fault.TrimEnd('.')}");
         return options;
+    }
+
+    private string? ReadSecretFile()
+    {
+        Reading<string> file = settings.Read(MemberSettings.PeerSecretFile);
+        Reading<bool> make = settings.Read(MemberSettings.MakeSecret);
+        if (make.Value && !file.IsGood) faults.Add($"{make.Subject} needs {file.Subject} too");
+        bool makes = make.Value && !settings.Read(GroupSettings.Check).Value;   // a check changes nothing
+        if (makes && file.IsGood && NewSecret.WriteIfMissing(PathOf(file)) is { } problem)
+        {
+            faults.Add($"{make.Subject} cannot write the secret: {problem}");
+            return null;
+        }
+
+        return CheckedPathOf(file);
     }
 
     private string PathOf(Reading<string> file) => Path.GetFullPath(Path.Combine(directory, file.Value));

@@ -1,5 +1,6 @@
-using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Loaders;
+using Pinyon.Server.Loaders.Sql;
 
 namespace Pinyon.Server.Configuration;
 
@@ -8,29 +9,41 @@ internal sealed class ServerGroups : IDisposable
 {
     private const double DemoShare = 0.1;
 
-    private readonly List<HttpLoader> _loaders = [];
+    private readonly List<IDisposable> _loaders = [];
     private readonly TimeProvider _time;
 
     public ServerGroups(ServerOptions options, TimeProvider time)
     {
         _time = time;
         List<GroupOptions> groups = [.. options.Groups.Select(Of)];
-        if (options.Demo && !IsThere(groups, DemoScores.Group))
-        {
-            groups.Add(new() { Name = DemoScores.Group, Loader = DemoScores.LoadAsync, CapacityShare = DemoShare });
-        }
-
+        if (options.Demo) AddDemo(groups);
         if (!IsThere(groups, PinyonNodeOptions.DefaultGroup))
         {
             groups.Insert(0, new GroupOptions { Name = PinyonNodeOptions.DefaultGroup });
         }
 
-        All = groups;
+        All = [.. groups.Select(group => options.Policy.ApplyTo(group, options.Groups))];
     }
 
     public IReadOnlyList<GroupOptions> All { get; }
 
     public void Dispose() => _loaders.ForEach(loader => loader.Dispose());
+
+    /// <summary>The names of all groups of a node with these settings.</summary>
+    public static string[] NamesOf(IEnumerable<GroupSetting> groups, bool demo) =>
+    [
+        .. groups.Select(group => group.Options.Name)
+            .Union(demo ? [PinyonNodeOptions.DefaultGroup, DemoScores.Group] : [PinyonNodeOptions.DefaultGroup]),
+    ];
+
+    // A group of that name keeps its options, and its loader if it has one.
+    private static void AddDemo(List<GroupOptions> groups)
+    {
+        int i = groups.FindIndex(group => group.Name is DemoScores.Group);
+        GroupOptions demo = new() { Name = DemoScores.Group, Loader = DemoScores.LoadAsync, CapacityShare = DemoShare };
+        if (i < 0) groups.Add(demo);
+        else groups[i] = groups[i] with { Loader = groups[i].Loader ?? demo.Loader };
+    }
 
     private static bool IsThere(List<GroupOptions> groups, string name) =>
         groups.Exists(group => string.Equals(group.Name, name, StringComparison.Ordinal));
@@ -41,6 +54,13 @@ internal sealed class ServerGroups : IDisposable
         if (setting.Directory is { } directory)
         {
             return options with { Loader = new FileLoader(directory, setting.MaxLoadBytes).LoadAsync };
+        }
+
+        if (setting.Sql is { } source)
+        {
+            SqlLoader database = source.CreateLoader();
+            _loaders.Add(database);
+            return options with { Loader = database.LoadAsync };
         }
 
         if (setting.Origin is not { } origin)

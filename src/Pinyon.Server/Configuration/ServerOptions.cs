@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Pinyon.AspNetCore;
 using Pinyon.Etcd;
 using Pinyon.Membership;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Text;
 
@@ -17,6 +18,15 @@ internal sealed record ServerOptions
     /// <summary>Where clients connect to.</summary>
     public required BindAddress Http { get; init; }
 
+    /// <summary>Where clients that only need the API of GeeCache connect to; null: there is no such port.</summary>
+    public required BindAddress? ApiPort { get; init; }
+
+    /// <summary>Where the HTTP dialects answer.</summary>
+    public required DialectOptions Dialects { get; init; }
+
+    /// <summary>Whether the node reads commands from its terminal.</summary>
+    public required bool IsInteractive { get; init; }
+
     /// <summary>How clients know this node, and this node its clients.</summary>
     public required HttpSecurity HttpSecurity { get; init; }
 
@@ -30,6 +40,9 @@ internal sealed record ServerOptions
 
     /// <summary>All members in the order of the list, with this node; only this node if there was no list.</summary>
     public required ImmutableArray<Member> Members { get; init; }
+
+    /// <summary>The names of members whose arrival is logged.</summary>
+    public required IReadOnlyList<string> ExpectedMembers { get; init; }
 
     /// <summary>Where other members may be; null = there is a list of all.</summary>
     public required ImmutableArray<HostPort>? Join { get; init; }
@@ -56,6 +69,12 @@ internal sealed record ServerOptions
     /// <summary>The configured groups, each name once.</summary>
     public required ImmutableArray<GroupSetting> Groups { get; init; }
 
+    /// <summary>How groups evict that do not say so themselves.</summary>
+    public required DefaultPolicy Policy { get; init; }
+
+    /// <summary>Whether the loaders are tried, and no node is started.</summary>
+    public required bool OnlyChecks { get; init; }
+
     /// <summary>Whether the demonstration group is added.</summary>
     public required bool Demo { get; init; }
 
@@ -64,9 +83,6 @@ internal sealed record ServerOptions
 
     /// <summary>Client connections held open at once.</summary>
     public required int MaxConnections { get; init; }
-
-    /// <summary>Why <see cref="MaxConnections"/> is below its default, in a sentence; null: it is not.</summary>
-    public required string? ConnectionsWarning { get; init; }
 
     /// <summary>Bytes of the largest body of one request.</summary>
     public required long MaxBodyBytes { get; init; }
@@ -83,11 +99,23 @@ internal sealed record ServerOptions
     /// <summary>How long a stop brings entries to other members at most.</summary>
     public required TimeSpan HandoffTime { get; init; }
 
+    /// <summary>Bytes a second that are brought to other members at most; 0 = no limit.</summary>
+    public long HandoffRate { get; init; }
+
     /// <summary>Whether log lines are JSON objects, not text.</summary>
     public required bool LogsJson { get; init; }
 
     /// <summary>The least level that is logged.</summary>
     public required LogLevel LogLevel { get; init; }
+
+    /// <summary>Where metrics, traces and logs are sent; null: nowhere.</summary>
+    public OtlpOptions? Otlp { get; init; }
+
+    /// <summary>Sentences about settings that work, but perhaps not as their user expects.</summary>
+    public required IReadOnlyList<string> Warnings { get; init; }
+
+    /// <inheritdoc cref="Aliases.Translation"/>
+    public required string? Translation { get; init; }
 
     /// <summary>Has rules of the library speak of settings.</summary>
     public required OptionWords Words { get; init; }
@@ -105,6 +133,8 @@ internal sealed record ServerOptions
         node.Cluster = Cluster;
         node.MemoryBytes = MemoryBytes;
         node.RequestTimeout = RequestTimeout;
+        node.HandoffBytesPerSecond = HandoffRate;
+        node.ChecksGroups = false;   // in a rolling update, any node may get a new group first
         node.HandoffTime = TimeSpan.Zero;   // ServerHost gives it away before the host ends
         if (MembersFile is not null) return;   // a service follows it
         if (Join is { } seeds)

@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
 using Pinyon.AspNetCore;
-using Pinyon.Membership;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Access;
+using Pinyon.Server.Configuration.Groups;
+using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;
 using Pinyon.Server.Configuration.Values;
-using static Pinyon.Server.Configuration.SettingReader;
+using static Pinyon.Server.Configuration.Sources.SettingReader;
 
 namespace Pinyon.Server.Configuration;
 
@@ -19,7 +21,9 @@ internal sealed class ServerOptionsReader
 {
     private readonly ConfigurationInput _input;
     private readonly List<string> _faults;
+    private readonly List<string> _warnings = [];
     private readonly SettingReader _settings;
+    private readonly Aliases _aliases;
 
     private ServerOptionsReader(ConfigurationInput input, SettingLayer flags, List<string> faults)
     {
@@ -27,6 +31,8 @@ internal sealed class ServerOptionsReader
         _faults = faults;
         var environment = SettingLayer.FromEnvironment(input.Environment, faults);
         _settings = new SettingReader([flags, environment, .. Files([flags, environment])], faults);
+        _aliases = new Aliases(_settings, input, faults, _warnings);
+        _aliases.Translate();
     }
 
     public static ConfigurationResult Read(ConfigurationInput input)
@@ -51,8 +57,20 @@ internal sealed class ServerOptionsReader
                 : ConfigurationResult.Refused([$"{CommandLine.NewTokenFlag} {made.Problems[0]}"]);
         }
 
+        if (line.AsksForHealth) return new ServerOptionsReader(input, line.Layer, faults).ReadHealth();
+
         ServerOptions? options = new ServerOptionsReader(input, line.Layer, faults).ReadOptions();
         return options is null ? ConfigurationResult.Refused(faults) : ConfigurationResult.Ready(options);
+    }
+
+    /// <summary>Reads only where the node answers: its ports and its memory are taken.</summary>
+    private ConfigurationResult ReadHealth()
+    {
+        Reading<BindAddress> http = _settings.Read(Settings.Http);
+        string scheme = _settings.Read(Settings.HttpCert).IsGood ? "https" : "http";
+        return _faults.Count > 0
+            ? ConfigurationResult.Refused(_faults)
+            : new(null, null, []) { Health = new Uri($"{scheme}://{http.Value.ToHostPort()}/healthz") };
     }
 
     private IEnumerable<SettingLayer> Files(IReadOnlyList<SettingLayer> stronger)
@@ -66,94 +84,73 @@ internal sealed class ServerOptionsReader
         yield return FileLayer.ReadDefault(_input.Directory, _faults);
     }
 
-    /// <summary>Reads every setting in the order of the table, then checks them against each other.</summary>
+    /// <summary>Reads every setting, then checks them against each other.</summary>
     private ServerOptions? ReadOptions()
     {
         Reading<string> name = _settings.Read(Settings.Name, _input.HostName, "the machine's host name");
         Reading<BindAddress> http = _settings.Read(Settings.Http);
-        Reading<BindAddress> peer = _settings.Read(Settings.Peer);
+        Reading<BindAddress> peer = _settings.Read(Settings.PeerListen);
+        Reading<BindAddress> api = _settings.Read(DialectSettings.ApiPort);
         var security = new SecurityReader(_settings, _input.Directory, _faults);
         HttpSecurity httpSecurity = security.ReadHttp();
-        Reading<ImmutableArray<HostPort>> join = _settings.Read(MemberSettings.Join);
-        Reading<HostPort> dns = _settings.Read(MemberSettings.Dns);
-        Reading<ImmutableArray<Uri>> etcd = _settings.Read(MemberSettings.Etcd);
-        Reading<string> cluster = _settings.Read(MemberSettings.ClusterName);
-        Reading<int> weight = _settings.Read(MemberSettings.Weight);
-        Reading<ImmutableArray<Member>> given = _settings.Read(MemberSettings.Static);
-        Reading<string> file = _settings.Read(MemberSettings.MembersFile);
-        Reading<HostPort> advertise = _settings.Read(MemberSettings.Advertise);
+        var members = new MemberReader(_settings, _input, peer, _faults);
         PeerSecurity peerSecurity = security.ReadPeers();
         Reading<ImmutableArray<GroupSetting>> groups = _settings.Read(Settings.GroupList);
         Reading<bool> demo = _settings.Read(Settings.Demo);
         Reading<long> memory = _settings.Read(
             Settings.Memory, $"{_input.AvailableMemory / 2}", "half of the memory that is left");
-        int maxConnections = ReadMaxConnections(groups, out string? connectionsWarning);
-        Reading<long> maxBody = _settings.Read(Settings.MaxBody);
         Reading<long> maxInFlight = _settings.Read(Settings.MaxInFlight);
-        Reading<TimeSpan> requestTimeout = _settings.Read(Settings.RequestTimeout);
-        Reading<TimeSpan> drainTime = _settings.Read(Settings.DrainTime);
-        Reading<TimeSpan> handoffTime = _settings.Read(Settings.HandoffTime);
-        Reading<bool> logFormat = _settings.Read(Settings.LogFormat);
-        Reading<LogLevel> logLevel = _settings.Read(Settings.LogLevel);
 
         // What cannot be read is replaced by what fits everything else, so that the rules find other faults only.
-        Reading<ImmutableArray<Member>> list = file.IsGood ? ReadMembers(file, given) : given;
-        string own = name.Or(list.IsGood ? list.Value[0].Name : "node");
-        (BindAddress port, int share) = (peer.Or(BindAddress.Harmless), weight.Or(1));
-        bool canAdvertise = advertise.IsGood && !MemberAddresses.IsEveryAddress(advertise.Value);
+        string own = name.Or(members.List?[0].Name ?? "node");
         var options = new ServerOptions
         {
             Name = own,
             Http = http.Or(BindAddress.Harmless),
+            ApiPort = api.IsGood ? api.Value : null,
+            Dialects = DialectOptions.Read(_settings, ServerGroups.NamesOf(groups.Or([]), demo.Value), _faults),
+            IsInteractive = _settings.Read(DialectSettings.Interactive).Value,
             HttpSecurity = httpSecurity,
-            Peer = port,
-            Members = list.Or([new Member(own, $"{(canAdvertise ? advertise.Value : port.ToHostPort())}", share)]),
-            Join = list.IsGood ? null : join.Or([]),
-            Dns = dns.IsGood ? dns.Value : null,
-            Etcd = security.ReadEtcd(etcd, cluster),
-            Cluster = cluster.Value,
-            GivenAddress = canAdvertise ? advertise.Value : null,
-            MembersFile = file.IsGood ? PathOf(file) : null,
+            Peer = peer.Or(BindAddress.Harmless),
+            Members = members.List ?? [members.Alone(own)],
+            ExpectedMembers = _aliases.ExpectedMembers,
+            Join = members.Join,
+            Dns = members.Dns,
+            Etcd = security.ReadEtcd(members.Etcd, members.Cluster),
+            Cluster = members.Cluster.Value,
+            GivenAddress = members.GivenAddress,
+            MembersFile = members.File,
             PeerSecurity = peerSecurity,
             Groups = groups.Or([]),
+            Policy = DefaultPolicy.Read(_settings, groups, _faults),
+            OnlyChecks = _settings.Read(GroupSettings.Check).Value,
             Demo = demo.Value,
             MemoryBytes = memory.Or(_input.AvailableMemory),
-            MaxConnections = maxConnections,
-            ConnectionsWarning = connectionsWarning,
-            MaxBodyBytes = maxBody.Value,
+            MaxConnections = ReadMaxConnections(groups),
+            MaxBodyBytes = _settings.Read(Settings.MaxBody).Value,
             MaxInFlightBytes = memory.IsGood ? maxInFlight.Or(MemoryFit.AlwaysTaken) : MemoryFit.AlwaysTaken,
-            RequestTimeout = requestTimeout.Or(TimeSpan.FromSeconds(1)),
-            DrainTime = drainTime.Value,
-            HandoffTime = handoffTime.Value,
-            LogsJson = logFormat.Value,
-            LogLevel = logLevel.Value,
-            Words = new FlagWords(_settings, file.IsGood ? MemberSettings.MembersFile : MemberSettings.Static),
+            RequestTimeout = _settings.Read(Settings.RequestTimeout).Or(TimeSpan.FromSeconds(1)),
+            DrainTime = _settings.Read(Settings.DrainTime).Value,
+            HandoffTime = _settings.Read(Settings.HandoffTime).Value,
+            HandoffRate = _settings.Read(Settings.HandoffRate).Or(0),
+            LogsJson = _settings.Read(Settings.LogFormat).Value,
+            LogLevel = _settings.Read(Settings.LogLevel).Value,
+            Otlp = OtlpOptions.Read(_settings, _input.Environment),
+            Warnings = _warnings,
+            Translation = _aliases.Translation,
+            Words = new FlagWords(_settings, members.File is null ? MemberSettings.Static : MemberSettings.MembersFile),
         };
-        CheckSources(weight, (join.IsGood, join.Subject, true), (dns.IsGood, dns.Subject, false),
-            (etcd.IsGood, etcd.Subject, true), (list.IsGood, list.Subject, false));
-        CheckAdvertise(advertise, list.Subject, options);
+        members.Check(options);
         CheckNode(options);
-        CheckListeners(http, peer);
+        CheckListeners(options.OnlyChecks, http, peer, api);
         return _faults.Count > 0 ? null : options;
-    }
-
-    private void CheckSources(
-        Reading<int> weight, params ReadOnlySpan<(bool IsGiven, string Subject, bool HasWeights)> sources)
-    {
-        string? first = null;
-        foreach ((bool isGiven, string subject, bool hasWeights) in sources)
-        {
-            if (!isGiven) continue;
-            if (first is not null) _faults.Add($"{first} and {subject} both say who the members are; give one of them");
-            if (weight.IsGood && !hasWeights) _faults.Add($"{weight.Subject} is unknown to the others by {subject}");
-            first ??= subject;
-        }
     }
 
     /// <summary>Asks the library's rules, which are those of every node.</summary>
     private void CheckNode(ServerOptions options)
     {
-        var node = new PinyonOptions { AvailableMemory = _input.AvailableMemory };
+        long memory = options.OnlyChecks ? _input.WholeMemory : _input.AvailableMemory;
+        var node = new PinyonOptions { AvailableMemory = memory };
         (options with { MembersFile = null }).Describe(node);
         using var groups = new ServerGroups(options, TimeProvider.System);
         foreach (GroupOptions group in groups.All) node.Groups.Add(group);
@@ -161,9 +158,8 @@ internal sealed class ServerOptionsReader
     }
 
     /// <summary>Lowers the default to what the limit of open files leaves; refuses a value that is above.</summary>
-    private int ReadMaxConnections(Reading<ImmutableArray<GroupSetting>> groups, out string? warning)
+    private int ReadMaxConnections(Reading<ImmutableArray<GroupSetting>> groups)
     {
-        warning = null;
         int loads = (int)Math.Min(groups.Or([]).Sum(group => (long)group.MostFiles), _input.MaxDescriptors);
         int fitting = DescriptorFit.ClientConnections(_input.MaxDescriptors, loads);
         string limit = $"the limit of open files (ulimit -n) is {_input.MaxDescriptors}";
@@ -181,50 +177,22 @@ internal sealed class ServerOptionsReader
             _faults.Add($"{given.Subject} is {wanted}, but {limit}, which leaves {fitting} for clients");
         }
 
-        warning = $"{Settings.MaxConnections.Flag} is {fitting}, not {wanted}: {limit}.";
+        _warnings.Add($"{Settings.MaxConnections.Flag} is {fitting}, not {wanted}: {limit}.");
         return fitting;
     }
 
-    private string PathOf(Reading<string> file) => Path.GetFullPath(Path.Combine(_input.Directory, file.Value));
-
-    private Reading<ImmutableArray<Member>> ReadMembers(
-        Reading<string> file, Reading<ImmutableArray<Member>> given)
+    private void CheckListeners(bool onlyChecks, params Reading<BindAddress>[] all)
     {
-        if (given.IsGood) _faults.Add($"{given.Subject} and {file.Subject} both list the members; give one of them");
-
-        Parsed<ImmutableArray<Member>> read = MemberFile.Read(PathOf(file));
-        _faults.AddRange(read.Problems.Select(problem => $"{file.Subject} {problem}"));
-        return new Reading<ImmutableArray<Member>>(file.Subject, read.IsGood, read.Value);
-    }
-
-    private void CheckAdvertise(Reading<HostPort> advertise, string list, ServerOptions options)
-    {
-        if (!advertise.IsGood) return;
-        if (MemberAddresses.IsEveryAddress(advertise.Value))
+        Reading<BindAddress>[] listeners = Array.FindAll(all, listener => listener.IsGood);
+        foreach ((int i, (string subject, _, BindAddress address)) in listeners.Index())
         {
-            _faults.Add($"{advertise.Subject} is {advertise.Value}, an address that no other member can connect to; "
-                + "name the host at which they reach this node");
-        }
-        else if (options.Advertise is { } own && !MemberAddresses.AreSame(advertise.Value, own))
-        {
-            _faults.Add($"{advertise.Subject} is {advertise.Value}, but {list} puts this node, '{options.Name}', "
-                + $"at {own}; the two have to agree");
-        }
-    }
-
-    private void CheckListeners(Reading<BindAddress> http, Reading<BindAddress> peer)
-    {
-        if (http.IsGood && peer.IsGood && http.Value.CollidesWith(peer.Value))
-        {
-            _faults.Add($"{http.Subject} and {peer.Subject} both take port {peer.Value.Port}; give each its own");
-            return;
-        }
-
-        foreach (Reading<BindAddress> listener in new[] { http, peer })
-        {
-            if (listener.IsGood && _input.Probe(listener.Value) is { } problem)
+            if (Array.Find(listeners[..i], other => other.Value.CollidesWith(address)) is { IsGood: true } first)
             {
-                _faults.Add($"{listener.Subject} {problem}");
+                _faults.Add($"{first.Subject} and {subject} both take port {address.Port}; give each its own");
+            }
+            else if (!onlyChecks && _input.Probe(address) is { } problem)   // --check may run beside a node
+            {
+                _faults.Add($"{subject} {problem}");
             }
         }
     }

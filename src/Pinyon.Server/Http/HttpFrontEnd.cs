@@ -1,7 +1,9 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Pinyon.Server.Access;
+using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
@@ -54,7 +56,7 @@ internal sealed partial class HttpFrontEnd(
         if (held is not { } rights || !rights.HasFlag(needed)) return Replies.NoAccessAsync(context, held, needed);
         return route.IsReadOnly && !isRead
             ? Replies.WrongMethodAsync(context, ReadMethods)
-            : route.Api.AnswerAsync(context, path[route.Path.Length..]);
+            : route.Handler(context, path[route.Path.Length..]);
     }
 
     private Task AnswerAsync(HttpContext context, Exception exception)

@@ -1,6 +1,6 @@
-using System.Buffers;
-using System.IO.Pipelines;
+using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
@@ -8,11 +8,12 @@ namespace Pinyon.Server.Http;
 /// The dialect of SDCS: <c>POST /</c> stores the fields of a JSON object, <c>GET /{key}</c> returns one of them,
 /// <c>DELETE /{key}</c> returns how many it removed.
 /// </summary>
-internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer) : IHttpApi
+internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer)
 {
     private const string Json = "application/json; charset=utf-8";
 
-    /// <inheritdoc/>
+    private static readonly byte[] End = [.. "}"u8];
+
     public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
     {
         string method = context.Request.Method;
@@ -67,29 +68,18 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
         await context.Response.WriteAsync(removed ? "1" : "0", context.RequestAborted);
     }
 
-    private async Task WriteFieldAsync(HttpContext context, CacheKey key, CacheEntry entry)
+    private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
     {
-        byte[] name = JsonText.Quote(key.Bytes.Span);
-        bool isJson = (entry.Flags & Keyspace.JsonFlag) != 0;
-        HttpResponse response = context.Response;
-        response.ContentType = Json;
-        if (entry.Length > LongAnswer.PieceSize)
+        byte[] name = [.. "{"u8, .. JsonText.Quote(key.Bytes.Span), .. ": "u8];
+        bool isText = (entry.Flags & Keyspace.JsonFlag) == 0;
+        context.Response.ContentType = Json;
+        if (entry.Length <= LongAnswer.PieceSize)
         {
-            byte[] before = [.. "{"u8, .. name, .. isJson ? ": "u8 : ": \""u8];
-            byte[] after = [.. isJson ? "}"u8 : "\"}"u8];
-            await longAnswer.SendAsync(context, entry, before, after, isText: !isJson);
-            return;
+            ReadOnlyMemory<byte> value = isText ? JsonText.Quote(entry.Value.Span) : entry.Value;
+            return ValueAnswer.SendShortAsync(context.Response, name, value, End);
         }
 
-        ReadOnlyMemory<byte> value = isJson ? entry.Value : JsonText.Quote(entry.Value.Span);
-        response.ContentLength = "{".Length + name.Length + ": ".Length + value.Length + "}".Length;
-        await response.StartAsync(context.RequestAborted);   // what is written before the headers is copied once more
-        PipeWriter writer = response.BodyWriter;
-        writer.Write("{"u8);
-        writer.Write(name);
-        writer.Write(": "u8);
-        writer.Write(value.Span);
-        writer.Write("}"u8);
-        await writer.FlushAsync(context.RequestAborted);
+        ReadOnlySpan<byte> quote = isText ? "\""u8 : [];
+        return longAnswer.SendAsync(context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. End], isText);
     }
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace Pinyon.Server.Loaders;
 
@@ -71,6 +72,11 @@ internal sealed class HttpLoader : IDisposable
                 HttpStatusCode.NotFound or HttpStatusCode.Gone => Kept(LoadResult.NotFound, left),
                 _ => LoadResult.Failed($"The origin answered {(int)response.StatusCode} {response.ReasonPhrase}."),
             };
+        }
+        catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
+            || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
+        {
+            return LoadResult.Failed("The request to the origin failed: its host name does not resolve.");
         }
         catch (HttpRequestException exception)
         {

@@ -19,6 +19,8 @@ internal struct ShardCounters
     public long Tombstones;
     public long TombstonesDroppedEarly;
     public long HeldBytes;
+    public long MadeYoung;
+    public long NotMadeYoung;
 
     public void Add(in ShardCounters other)
     {
@@ -35,6 +37,8 @@ internal struct ShardCounters
         Tombstones += other.Tombstones;
         TombstonesDroppedEarly += other.TombstonesDroppedEarly;
         HeldBytes += other.HeldBytes;
+        MadeYoung += other.MadeYoung;
+        NotMadeYoung += other.NotMadeYoung;
     }
 
     public readonly StoreStatistics ToStatistics() => new()
@@ -52,5 +56,7 @@ internal struct ShardCounters
         Tombstones = Tombstones,
         TombstonesDroppedEarly = TombstonesDroppedEarly,
         HeldBytes = HeldBytes,
+        MadeYoung = MadeYoung,
+        NotMadeYoung = NotMadeYoung,
     };
 }

@@ -37,6 +37,7 @@ internal readonly record struct ShardLimits(
 
     private const int TombstoneShare = 64;
     private const int SmallestEntry = 24;
+    private const int SmallEntry = 64;
     private const int WantedPages = 2048;
     private const int CommonEntry = 512;
     private const int ObjectBytes = 8 << 10;   // the shard's objects, and the first page of its directory
@@ -56,7 +57,8 @@ internal readonly record struct ShardLimits(
     public long TombstoneBytes => BudgetBytes / TombstoneShare;
 
     /// <summary>What a policy's tables are made for to begin with; they grow, within the budget.</summary>
-    public long ExpectedEntries => MaxEntries > 0 ? MaxEntries : Math.Max(1, BudgetBytes / CommonEntry);
+    public long ExpectedEntries =>
+        MaxEntries > 0 ? Math.Min(MaxEntries, BudgetBytes / SmallEntry) : Math.Max(1, BudgetBytes / CommonEntry);
 
     public int Pages => (int)((BudgetBytes - FixedBytes) / PageBytes);
 

@@ -42,9 +42,11 @@ internal sealed unsafe class Reservation : SafeHandle
     }
 
     /// <summary>Asks for large pages when memory is touched from now on.</summary>
+    /// <remarks>Not for the first one: a store that is nearly empty would take 2 MiB.</remarks>
     public void PreferLargePages()
     {
-        if (OperatingSystem.IsLinux()) _ = LinuxMemory.Advise(Start, (nuint)Length, LinuxMemory.HugePage);
+        if (!OperatingSystem.IsLinux() || Length <= LargePageBytes) return;
+        _ = LinuxMemory.Advise(Start + LargePageBytes, (nuint)(Length - LargePageBytes), LinuxMemory.HugePage);
     }
 
     /// <summary>Gives all memory back and keeps the addresses.</summary>

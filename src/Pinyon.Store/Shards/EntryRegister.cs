@@ -32,7 +32,7 @@ internal sealed unsafe class EntryRegister : IDisposable
         _charge = new Charge(Memory, CountsEntries);
         long capacity = CountsEntries ? limits.MaxEntries : limits.BudgetBytes - limits.FixedBytes;
         var seen = new PolicyEntries(Memory.Origin, _charge);
-        Policy = EvictionPolicies.Create(limits.Eviction, seen, capacity, limits.ExpectedEntries);
+        Policy = EvictionPolicies.Create(limits.Eviction, seen, capacity, limits.ExpectedEntries, shared.Midpoint);
         _policyBytes = Policy.OverheadBytes;
         EmptyBytes = limits.FixedBytes + _policyBytes;
         int pages = (int)((limits.BudgetBytes - EmptyBytes) / limits.PageBytes);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
+using Pinyon.Store.Eviction;
 using Pinyon.Store.Expiration;
 using Pinyon.Store.Index;
 using Pinyon.Store.Observation;
@@ -198,6 +199,9 @@ internal sealed class Shard : IDisposable
             long misses = _hits.Misses;
             total.Misses += misses;
             total.Hits += _hits.Reads - misses;
+            if (_register.Policy is not MidpointLruPolicy midpoint) return;
+            total.MadeYoung += midpoint.MadeYoung;
+            total.NotMadeYoung += midpoint.NotMadeYoung;
         }
     }
 

@@ -1,4 +1,5 @@
 using Pinyon.Store.Budget;
+using Pinyon.Store.Eviction;
 using Pinyon.Store.Removals;
 
 namespace Pinyon.Store.Shards;
@@ -9,6 +10,12 @@ internal sealed class SharedParts(StoreOptions options)
     private const int LargeShare = 8;
 
     public Floors Floors { get; } = new(options);
+
+    public MidpointSettings Midpoint { get; } = new()
+    {
+        OldPercent = options.MidpointOldPercent,
+        PromotionMilliseconds = (int)options.MidpointOldTime.TotalMilliseconds,
+    };
 
     /// <summary>What drafts may take.</summary>
     public Allowance Drafts { get; } = new(options.BudgetBytes / LargeShare);

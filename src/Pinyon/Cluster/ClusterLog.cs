@@ -7,15 +7,20 @@ using Pinyon.Peers.Details;
 namespace Pinyon.Cluster;
 
 /// <summary>Logs what becomes of the members: which there are, and which can be reached.</summary>
-internal sealed class ClusterLog(ILogger logger, NodeCounters counters) : ILinkObserver, IViewObserver
+internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserver
 {
     public void Opened(MemberLink link, PeerHello hello) =>
-        NodeLog.LinkOpened(logger, link.Member.Name, link.Member.Address.ToString());
+        NodeLog.LinkOpened(node.Logger, link.Member.Name, link.Member.Address.ToString());
 
     public void Down(MemberLink link, PeerException reason)
     {
-        if (link.IsLeaving || counters.IsLeaving) return;
-        NodeLog.LinkDown(logger, link.Member.Name, link.Member.Address.ToString(), reason.Message);
+        if (link.IsLeaving || node.IsLeaving) return;
+        (string name, string address) = (link.Member.Name, link.Member.Address.ToString());
+        string asked = $"{name} ({address}) ";   // what messages of connections begin with
+        string words = reason.Message.StartsWith(asked, StringComparison.Ordinal)
+            ? reason.Message[asked.Length..]
+            : $"cannot be reached: {reason.Message}";
+        NodeLog.LinkDown(node.Logger, name, address, words.TrimEnd('.'));
     }
 
     public void Changing(ClusterView before, ClusterView after)
@@ -24,18 +29,20 @@ internal sealed class ClusterLog(ILogger logger, NodeCounters counters) : ILinkO
 
     public void Changed(ClusterView before, ClusterView after)
     {
-        if (!logger.IsEnabled(LogLevel.Information)) return;
-        (string came, string left) = (Names(after, before), Names(before, after));
-        if (came.Length > 0) NodeLog.MembersCame(logger, after.Members.Length, after.Ring, came);
-        if (left.Length > 0) NodeLog.MembersLeft(logger, after.Members.Length, after.Ring, left);
+        if (!node.Logger.IsEnabled(LogLevel.Information)) return;
+
+        // A member that has restarted is new, but its name is not gone.
+        string came = Names(Others(after).Except(Others(before)));
+        string left = Names(Others(before).ExceptBy(Others(after).Select(NameOf), NameOf, StringComparer.Ordinal));
+        if (came.Length > 0) NodeLog.MembersCame(node.Logger, after.Members.Length, after.Ring, came);
+        if (left.Length > 0) NodeLog.MembersLeft(node.Logger, after.Members.Length, after.Ring, left);
     }
 
-    /// <summary>The members of one view that the other does not have. A suspect is still the same member.</summary>
-    private static string Names(ClusterView view, ClusterView other) =>
-        string.Join(", ", All(view).ExceptBy(All(other).Select(Unjudged), Unjudged).Select(m => m.Name));
+    private static string NameOf(Member member) => member.Name;
 
-    private static IEnumerable<Member> All(ClusterView view) =>
-        view.Members.Concat(view.Guests.Select(link => link.Member));
+    private static string Names(IEnumerable<Member> members) => string.Join(", ", members.Select(NameOf));
 
-    private static Member Unjudged(Member member) => member with { State = MemberState.Alive };
+    private static IEnumerable<Member> Others(ClusterView view) => view.Members
+        .Where(member => member.Name != view.Self.Name)
+        .Concat(view.Guests.Select(link => link.Member));
 }

@@ -45,6 +45,9 @@ internal sealed class ClusterView
     /// <summary>What this node is to each slot.</summary>
     public SlotStates States { get; }
 
+    /// <summary>Null if the list of members never changes.</summary>
+    public NewsWait? News { get; init; }
+
     /// <summary>Fingerprint of the slot table; members with the same one agree on every owner (R1).</summary>
     public ulong Ring => Slots.Fingerprint;
 
@@ -75,9 +78,12 @@ internal sealed class ClusterView
     /// <param name="moved">The answer, if it is not this node's.</param>
     public bool IsMoved(int slot, in PeerHeader header, out PeerResult moved)
     {
+        // A member that leaves names this node before its last writes and the slot are here.
         bool isMoved = !IsMine(slot) && !StandsIn(slot, header.StandIn)
-            && !(header.Final && States[slot] is SlotState.Others);
-        moved = isMoved ? new PeerResult(PeerStatus.Moved, Owner: HolderOf(slot)) : default;
+            && (!header.Final || States[slot] is not SlotState.Others
+                || Follows(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })
+                || News?.Defers() is true);
+        moved = isMoved ? MovedOf(slot, header) : default;
         return isMoved;
     }
 
@@ -89,6 +95,11 @@ internal sealed class ClusterView
 
     /// <summary>The slots that another member shall own, by the table.</summary>
     public SlotSet OwnedBy(MemberLink link) => Slots.At(_links.IndexOf(link), rank: 0);
+
+    /// <summary>The slots whose owners are down.</summary>
+    public SlotSet Lost => Links
+        .Where(link => link.State is LinkState.Down)
+        .Aggregate(SlotSet.Empty, (lost, link) => lost | OwnedBy(link));
 
     /// <summary>The member that answers for a slot, as far as this node knows.</summary>
     public Member HolderOf(int slot) => IsMine(slot) ? Self : States.HolderOf(slot) ?? OwnerOf(slot);
@@ -105,6 +116,7 @@ internal sealed class ClusterView
         link = null;
         if (IsMine(slot)) return 0;
         MemberLink? holder = States.HolderOf(slot) is { } known ? Find(known.Name) : LinkToOwner(slot);
+        if (holder is { State: LinkState.Down } && LinkToOwner(slot) is { CanTake: true } owner) holder = owner;
         bool isAwaited = IsOwner(slot) && holder is { State: LinkState.Down };   // it is this node's in a moment
         link = isAwaited ? null : holder;
         if (link is not { State: LinkState.Down }) return 0;
@@ -148,15 +160,34 @@ internal sealed class ClusterView
     }
 
     /// <summary>The slots that this node <see cref="Keeps"/>.</summary>
-    public SlotSet Kept(int replicas)
+    public SlotSet Kept(int replicas) => (SlotSet.All - States.In(SlotState.Others)) | Owned | Replicated(replicas);
+
+    /// <summary>The slots of which this node is one of the first further members.</summary>
+    public SlotSet Replicated(int replicas)
     {
-        SlotSet kept = SlotSet.All - States.In(SlotState.Others);
-        for (int rank = 0; rank <= replicas && rank < Members.Length; rank++) kept |= Slots.At(_self, rank);
+        SlotSet kept = SlotSet.Empty;
+        for (int rank = 1; rank <= replicas && rank < Members.Length; rank++) kept |= Slots.At(_self, rank);
         return kept;
     }
 
     /// <summary>Whether a member that leaves may be bringing a slot to this node.</summary>
-    public bool IsBroughtBack(int slot) => LinksBefore(slot).Any(link => link.IsLeaving);
+    public bool IsBroughtBack(int slot) => Follows(slot, static link => link.IsLeaving);
+
+    /// <summary>Those of some slots for which <see cref="IsBroughtBack"/> does not hold.</summary>
+    public SlotSet NotBroughtBack(SlotSet slots) =>
+        Links.Any(static link => link.IsLeaving) ? slots.Where(slot => !IsBroughtBack(slot)) : slots;
+
+    /// <summary>Whether a condition holds for one of <see cref="LinksBefore"/>. Allocates nothing: it is asked for
+    /// thousands of slots at a change.</summary>
+    public bool Follows(int slot, Func<MemberLink, bool> condition)
+    {
+        for (int rank = 0; rank < MostStandIns && rank < Members.Length && LinkAt(slot, rank) is { } link; rank++)
+        {
+            if (condition(link)) return true;
+        }
+
+        return false;
+    }
 
     /// <summary>The links to the members besides this node that keep a slot's entries, in the slot's order
     /// (R9).</summary>
@@ -200,30 +231,50 @@ internal sealed class ClusterView
         Find(member.Name) is { } link && link.Member.Address == member.Address ? link : null;
 
     /// <summary>The same view with other holders of slots.</summary>
-    public ClusterView With(SlotStates states) => new(Self, Slots, _links, Guests, states);
+    public ClusterView With(SlotStates states) => new(Self, Slots, _links, Guests, states) { News = News };
 
     /// <summary>The states after members have changed.</summary>
     /// <remarks>
     /// Another member may now come before this one in the order of a slot whose owner is lost. This node has answered
-    /// for it, and has what is left: it holds the slot until it has brought all of it to that member.
+    /// for it, and has what is left: it holds the slot until it has brought all of it to that member. That may
+    /// also happen at the next change, while this node awaits the slot as its owner.
     /// </remarks>
     /// <param name="slots">The next table.</param>
     /// <param name="self">The place of this node in it; negative if it owns nothing.</param>
-    public SlotStates Follow(SlotTable slots, int self)
+    /// <param name="replicas">The highest number of replicas among the groups.</param>
+    public SlotStates Follow(SlotTable slots, int self, int replicas)
     {
-        SlotSet lost = SlotSet.Empty;
-        foreach (MemberLink link in Links.Where(link => link.State is LinkState.Down)) lost |= OwnedBy(link);
-        return States.Follow(slots, self).With(
-            (lost & States.In(SlotState.Others)).Where(slot => IsNext(slot) && IsAnyAliveBefore(self, slots, slot)),
-            SlotState.Held);
+        (SlotSet displaced, SlotSet upToRank) = (SlotSet.Empty, slots.At(self, rank: 0));
+        for (int rank = 1; self >= 0 && rank <= replicas; rank++)
+        {
+            upToRank |= slots.At(self, rank);
+            displaced |= Slots.At(_self, rank) - upToRank;
+        }
+
+        SlotSet stoodIn = (Lost & States.In(SlotState.Others)).Where(IsNext);
+        return States.Follow(slots, self, displaced)
+            .With(stoodIn.Where(slot => IsAnyAliveBefore(self, slots, slot)), SlotState.Held)
+            .WithPartOf(stoodIn);
     }
 
     /// <summary>Whether this node comes next in a slot's order: it is the owner, or all members before it are
     /// down.</summary>
     public bool IsNext(int slot)
     {
-        int rank = LinksBefore(slot).TakeWhile(link => link.State is LinkState.Down).Count();
+        int rank = 0;
+        while (rank < MostStandIns && rank < Members.Length && LinkAt(slot, rank) is { State: LinkState.Down }) rank++;
         return rank < Members.Length && Slots.MemberAt(slot, rank) == _self;
+    }
+
+    // A caller that has tried elsewhere before is not sent to a member that is down here, but to its stand-in: with
+    // another ring, it would not find that one by itself.
+    private PeerResult MovedOf(int slot, in PeerHeader header)
+    {
+        if (header is { StandIn: 0, Final: false }) return new PeerResult(PeerStatus.Moved, Owner: HolderOf(slot));
+        int rank = RankToAsk(slot, out MemberLink? link);
+        if (header.StandIn > 0) _ = link?.AnswersAsync();   // the caller has lost a member: it may be this one
+        Member next = link?.Member ?? (rank > 0 ? Self : HolderOf(slot));
+        return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
     }
 
     private bool IsAnyAliveBefore(int self, SlotTable next, int slot)

@@ -34,9 +34,8 @@ internal sealed class LeaseGrants(HybridClock clock, MonotonicTime time)
     }
 
     /// <summary>The holders behind these marks that may have copies now.</summary>
-    public IReadOnlyList<GrantedLease> Held(ulong marks, long now) => marks == 0
-        ? []
-        : [.. Volatile.Read(ref _leases).Where(lease => (lease.Mark & marks) != 0 && lease.IsHeld(now))];
+    public IReadOnlyList<GrantedLease> Held(ulong marks, long now) =>
+        Array.FindAll(Volatile.Read(ref _leases), lease => (lease.Mark & marks) != 0 && lease.IsHeld(now));
 
     /// <summary>Slots have moved away: holders keep their leases, but not what they copied under them.</summary>
     public void Renumber()

@@ -1,4 +1,5 @@
 using Pinyon.Cluster.Leases;
+using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers;
@@ -11,7 +12,7 @@ namespace Pinyon.Cluster;
 /// <summary>All that this node has to do with one other member; it is closed when the member goes.</summary>
 /// <remarks>
 /// It owns the connections (lane and bulk), the leases between the two, the queue of loaded entries that the member
-/// keeps too, and what is known of its reachability. A member that returns as another process gets another link.
+/// keeps too, and what is known of its reachability. A member that returns as another instance gets another link.
 /// </remarks>
 internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 {
@@ -77,11 +78,17 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <summary>What the member should keep as a replica and has not taken yet.</summary>
     public ReplicaBacklog Missed { get; }
 
-    /// <summary>Which process has asked for its slots last; 0 = none has.</summary>
-    public ulong Process { get; set; }
+    /// <summary>Which instance has asked for its slots last; 0 = none has.</summary>
+    public ulong Instance { get; set; }
+
+    /// <summary>How often a new instance has asked for the slots of one that did not leave.</summary>
+    public int Restarts { get; set; }
 
     /// <summary>Whether the member is leaving: it takes no slots any more, and its end is no failure.</summary>
     public bool IsLeaving { get; set; }
+
+    /// <summary>Whether the member has joined, and has yet to ask for its slots: it has not lost any.</summary>
+    public bool IsJoining { get; set; }
 
     /// <summary>Whether the member can take slots over now.</summary>
     public bool CanTake => State is not LinkState.Down && !IsLeaving && !IsClosed;
@@ -98,7 +105,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <summary>Whether the member is gone. Calls that began before may still end well.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>Whether this link serves a member as another snapshot describes it: the same process, same
+    /// <summary>Whether this link serves a member as another snapshot describes it: the same instance, same
     /// place.</summary>
     public bool Serves(Member member) =>
         Member.Name == member.Name && Member.Address == member.Address && Member.Instance == member.Instance;
@@ -137,7 +144,8 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     {
         _node.Clock.Observe(reply.Clock);
         if (Volatile.Read(ref _ring) != reply.Ring) Volatile.Write(ref _ring, reply.Ring);
-        if (State is not LinkState.Open) NoteOpen();
+        if (!reply.HasJoined) NoteRestart();
+        else if (State is not LinkState.Open) NoteOpen();
     }
 
     void IPeerObserver.Failed(PeerException fault)
@@ -148,27 +156,49 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     }
 
     /// <summary>Sends the least that a member answers.</summary>
-    /// <returns>Whether it answered; a refusal is an answer.</returns>
+    /// <returns>Whether it answered; a refusal is an answer, and that of a member that has not joined yet is none.
+    /// </returns>
     public async Task<bool> PingAsync(TimeSpan timeout)
     {
         for (int breaks = 1; ; breaks++)
         {
             var header = new PeerHeader(Ring: 0, _node.Clock.Now, Final: false, NotAfter: 0);
             var ping = new PeerRequest(PeerOperation.Renew, PinyonNodeOptions.DefaultGroup, header, []);
+            long sent = _node.TimeProvider.GetTimestamp();
             try
             {
-                await _peer.AskAsync(ping, timeout, CancellationToken.None);
-                return true;
+                PeerReply reply = await _peer.AskAsync(ping, timeout, CancellationToken.None);
+                if (!reply.HasJoined) NoteDown(NotJoined());
+                return reply.HasJoined;
             }
             catch (PeerException fault)
             {
                 // Nothing delays the answer to a ping, so its time limit says something about the member.
                 CountFailed(-1);   // it is no request
                 if (fault.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
-                if (IsBroken(fault) && breaks < MostBreaks && !_isClosed) continue;
-                NoteDown(fault);
+
+                // A timeout that comes much too late shows that this process was paused: the answer may be unread.
+                bool wasPaused = fault.Failure is PeerFailure.TimedOut
+                    && _node.TimeProvider.GetElapsedTime(sent) > timeout + timeout / 2;
+                if ((IsBroken(fault) || wasPaused) && breaks < MostBreaks) continue;
+
+                // One that is off the list may run on, and hand over a write that must not be made again (R5).
+                if (!IsBroken(fault) || !_isClosed) NoteDown(fault);
                 return false;
             }
+        }
+    }
+
+    /// <summary>Sends a request although the member is down: its lane may be open again already.</summary>
+    public async Task TrySendAsync(PeerRequest request, TimeSpan timeout)
+    {
+        try
+        {
+            await _peer.AskAsync(request, timeout, CancellationToken.None);
+        }
+        catch (Exception fault) when (fault is PeerException or ObjectDisposedException)
+        {
+            // It is still down.
         }
     }
 
@@ -176,9 +206,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <returns>False too if it cannot be reached.</returns>
     public async Task<bool> HasSlotsAsync(TimeSpan timeout)
     {
-        var header = new PeerHeader(Ring: 0, _node.Clock.Now, Final: false, NotAfter: 0);
-        var all = new PeerItem(default, SlotSet.All.ToBytes());
-        var request = new PeerRequest(PeerOperation.Take, PinyonNodeOptions.DefaultGroup, header, [all]);
+        PeerRequest request = new SlotTake(SlotSet.All).ToRequest(ring: 0, _node.Clock.Now);
         try
         {
             PeerReply reply = await _peer.AskAsync(request, timeout, CancellationToken.None);
@@ -188,6 +216,20 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         {
             return false;
         }
+    }
+
+    /// <summary>The member has started anew: if its last process was lost, no request waits for this one before it has
+    /// joined.</summary>
+    /// <param name="former">The link to its last process.</param>
+    public void Succeed(MemberLink former)
+    {
+        IsJoining = former.IsJoining || former.IsLeaving
+            || (Member.Instance != 0 && Member.Instance == former.Instance);
+        _fault = former._fault;
+        Volatile.Write(ref _state, (int)former.State);
+        if (State is not LinkState.Down) return;
+        _ = AnswersAsync();
+        _ = _ping.RepeatAsync();
     }
 
     /// <summary>Whether a connection only broke, which says little: whether there is a new one does.</summary>
@@ -205,7 +247,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     }
 
     /// <summary>The member is gone: nothing is begun any more.</summary>
-    /// <param name="successor">The process that has started anew in its place; null: there is none.</param>
+    /// <param name="successor">The instance that has started anew in its place; null: there is none.</param>
     public Task RetireAsync(MemberLink? successor = null)
     {
         _isClosed = true;
@@ -243,7 +285,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     // The end of a member that leaves is no failure, nor is that of others while this node leaves.
     private void CountFailed(int calls)
     {
-        if (!IsLeaving && !_node.Counters.IsLeaving) _node.Counters.PeerErrors.Add(calls);
+        if (!IsLeaving && !_node.IsLeaving) _node.Counters.PeerErrors.Add(calls);
     }
 
     private void NoteOpen()
@@ -253,6 +295,16 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
             _observer.Opened(this, Volatile.Read(ref _hello));
         }
     }
+
+    // Another process has the place of one that answered: it has nothing yet. A new member stays as it is, since its
+    // slots are elsewhere, and requests find them.
+    private void NoteRestart()
+    {
+        if (State is LinkState.Open) NoteDown(NotJoined());
+    }
+
+    private PeerException NotJoined() => new(
+        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) has started anew, and has not joined yet");
 
     private void NoteDown(PeerException reason)
     {

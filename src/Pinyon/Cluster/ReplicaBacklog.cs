@@ -26,10 +26,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     private readonly Dictionary<(IReplicaSource Source, CacheKey Key), ReplicaWrite> _waiting = [];
     private long _waitingBytes;
     private long _forgotten;
-    private bool _isSending;
+    private volatile bool _isSending;
     private bool _isRefused;
     private bool _isEnded;
-    private ReplicaBacklog? _heir;
+    private ReplicaBacklog? _successor;
 
     /// <summary>Keys for which there was no room: the replica stays behind with them.</summary>
     public long Forgotten
@@ -41,11 +41,14 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>Whether the replica has everything.</summary>
-    public bool IsEmpty
+    public bool IsEmpty => !_isSending;
+
+    /// <summary>Whether a sixteenth of its room is taken.</summary>
+    public bool IsLong
     {
         get
         {
-            lock (_lock) return !_isSending;
+            lock (_lock) return _waiting.Count >= MaxWaiting / 16 || _waitingBytes >= MaxWaitingBytes / 16;
         }
     }
 
@@ -60,12 +63,12 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     public void Add(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
-        ReplicaBacklog? heir;
+        ReplicaBacklog? successor;
         bool isFirst = false;
         lock (_lock)
         {
-            heir = _heir;
-            if (heir is null)
+            successor = _successor;
+            if (successor is null)
             {
                 foreach (ReplicaWrite write in writes) KeepLocked(source, write);
                 isFirst = !_isSending && _waiting.Count > 0;
@@ -73,14 +76,14 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             }
         }
 
-        heir?.Add(source, writes);
+        successor?.Add(source, writes);
         if (isFirst) _ = SendAllAsync();
     }
 
     /// <summary>Sends nothing more: the member is gone.</summary>
-    /// <param name="heir">Of the process that has its name now, and its slots: it gets what waits, and what is added
-    /// later. Null: there is none.</param>
-    public void End(ReplicaBacklog? heir = null)
+    /// <param name="successor">That of the instance which has its name and slots now: it gets what waits, and what is
+    /// added later. Null: there is none.</param>
+    public void End(ReplicaBacklog? successor = null)
     {
         KeyValuePair<(IReplicaSource Source, CacheKey Key), ReplicaWrite>[] left;
         lock (_lock)
@@ -89,12 +92,12 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             _waiting.Clear();
             _waitingBytes = 0;
             _isEnded = true;
-            _heir = heir;
+            _successor = successor;
         }
 
         foreach (var same in left.GroupBy(waiting => waiting.Key.Source, waiting => waiting.Value))
         {
-            heir?.Add(same.Key, [.. same]);
+            successor?.Add(same.Key, [.. same]);
         }
     }
 
@@ -121,9 +124,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     private void KeepLocked(IReplicaSource source, in ReplicaWrite write)
     {
-        if (_waiting.ContainsKey((source, write.Key)))
+        if (_waiting.TryGetValue((source, write.Key), out ReplicaWrite known))
         {
-            _waiting[(source, write.Key)] = write;
+            if (write.Version >= known.Version) _waiting[(source, write.Key)] = write;   // writers overtake each other
             return;
         }
 
@@ -159,20 +162,19 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    // A key that is here again has a later write.
     private void Return(IReplicaSource source, IReadOnlyList<ReplicaWrite> left)
     {
-        ReplicaBacklog? heir;
+        ReplicaBacklog? successor;
         lock (_lock)
         {
-            heir = _heir;
+            successor = _successor;
             _isRefused = left.Count > 0;
             foreach (ReplicaWrite write in left)
             {
-                if (heir is null && !_waiting.ContainsKey((source, write.Key))) KeepLocked(source, write);
+                if (successor is null) KeepLocked(source, write);
             }
         }
 
-        heir?.Add(source, left);
+        successor?.Add(source, left);
     }
 }

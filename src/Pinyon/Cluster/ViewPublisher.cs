@@ -51,9 +51,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private readonly Lock _retiring = new();
     private readonly SemaphoreSlim _changing = new(1);
     private readonly SlotState _first;
+    private readonly int _replicas;
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
     private Task _watching = Task.CompletedTask;
+    private long _changes;
     private volatile bool _isChanging;
 
     /// <param name="options">Name, members and transport.</param>
@@ -78,12 +80,16 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
+        _replicas = options.Groups.Max(group => group.Replicas);
         _first = options.WaitsForJoin ? SlotState.Awaited : SlotState.Held;
-        _current = Prepare(snapshot, snapshot.Members[self], before: null, observers: []);
+        _current = Prepare(snapshot, snapshot.Members[self], before: null);
     }
 
     /// <summary>The view by which requests that begin now are served.</summary>
     public ClusterView Current => Volatile.Read(ref _current);
+
+    /// <summary>Grows with each view, before its change has any other effect, and when a link goes down.</summary>
+    public long Changes => Volatile.Read(ref _changes);
 
     /// <summary>The source of members.</summary>
     public IMembership Membership => _membership;
@@ -135,7 +141,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public void Start(IReadOnlyList<IViewObserver> observers)
     {
         _observers = observers;
-        _watching = WatchAsync(observers);
+        _watching = WatchAsync();
     }
 
     void ILinkObserver.Opened(MemberLink link, PeerHello hello)
@@ -146,6 +152,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     void ILinkObserver.Down(MemberLink link, PeerException reason)
     {
+        Interlocked.Increment(ref _changes);
         ((ILinkObserver)this).Settled(link);   // the last time, if there was one
         _linkObserver.Down(link, reason);
         foreach (IViewObserver observer in _observers) observer.Noticed(link);
@@ -175,7 +182,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         Array.ForEach(links, link => link.Close());
     }
 
-    private async Task WatchAsync(IReadOnlyList<IViewObserver> observers)
+    private async Task WatchAsync()
     {
         while (!_ended.IsCancellationRequested)
         {
@@ -185,7 +192,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
                 await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_ended.Token) ?? throw Without())
                 {
                     if (_ended.IsCancellationRequested) return;   // the source may not look at its token
-                    await ChangeAsync(snapshot ?? throw Without(), observers);
+                    if (snapshot is null) throw Without();
+                    await CatchUpAsync();
                 }
 
                 return;   // a source that never changes
@@ -209,16 +217,15 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         new($"The source of members returned null from {nameof(IMembership.WatchAsync)}.");
 
     /// <summary>Follows the source now, if it has published members that this node does not know yet.</summary>
-    public Task CatchUpAsync() => ChangeAsync(snapshot: null, _observers);
-
-    /// <param name="snapshot">Null: what the source has when the last change is over.</param>
-    /// <param name="observers">Have a part in the change.</param>
-    private async Task ChangeAsync(MembershipSnapshot? snapshot, IReadOnlyList<IViewObserver> observers)
+    public async Task CatchUpAsync()
     {
         using Change change = await BeginAsync();
         ClusterView before = Current;
-        snapshot ??= _membership.Current ?? Snapshot;
+
+        // Read only now: a snapshot from before the wait may be older than the one that the last change followed.
+        MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
         Snapshot = snapshot;
+        if (_replicas > 0) PingSuspects(snapshot);
         if (snapshot.Owners is not { } owners
             || (owners.Members.SequenceEqual(before.Members) && HasGuests(before, snapshot)))
         {
@@ -227,7 +234,16 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
         int self = snapshot.IndexOf(before.Self.Name);
         Member me = self < 0 ? before.Self : snapshot.Members[self];
-        await PublishAsync(before, Prepare(snapshot, me, before, observers), observers);
+        await PublishAsync(before, Prepare(snapshot, me, before));
+    }
+
+    // A replica saves what it has only if its link knows that the owner is lost, and no request may have gone there.
+    private void PingSuspects(MembershipSnapshot snapshot)
+    {
+        foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
+        {
+            if (Current.Find(suspect.Name) is { State: not LinkState.Down } link) _ = link.AnswersAsync();
+        }
     }
 
     /// <summary>Gives slots other holders.</summary>
@@ -240,7 +256,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         if (states == before.States || IsEnded) return;
         ClusterView after = before.With(states);
         foreach (IViewObserver observer in _observers) observer.Changing(before, after);
-        await PublishAsync(before, after, _observers);
+        await PublishAsync(before, after);
     }
 
     private async Task<Change> BeginAsync()
@@ -251,25 +267,27 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     }
 
     /// <summary>Makes the next view, and has the observers prepare for it.</summary>
-    private ClusterView Prepare(
-        MembershipSnapshot snapshot, Member self, ClusterView? before, IReadOnlyList<IViewObserver> observers)
+    private ClusterView Prepare(MembershipSnapshot snapshot, Member self, ClusterView? before)
     {
         // Alone, a member owns all slots, whatever its weight.
         MembershipSnapshot owners = snapshot.Owners
             ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { Instance = self.Instance }]);
         List<MemberLink> made = [];
-        NodeContext node = _node with { Self = self };
+        _node.Self = self;
         try
         {
             var slots = SlotTable.Of(owners);
             ImmutableArray<MemberLink?> links = [.. owners.Members.Select(
-                member => member.Name == self.Name ? null : LinkTo(member, node, before, made))];
+                member => member.Name == self.Name ? null : LinkTo(member, before, made))];
             ImmutableArray<MemberLink> guests =
-                [.. GuestsOf(snapshot, self).Select(member => LinkTo(member, node, before, made))];
+                [.. GuestsOf(snapshot, self).Select(member => LinkTo(member, before, made))];
             int place = owners.IndexOf(self.Name);
-            SlotStates states = before?.Follow(slots, place) ?? new SlotStates(slots, place, _first);
-            var after = new ClusterView(self, slots, links, guests, states);
-            foreach (IViewObserver observer in observers) observer.Changing(before!, after);
+            SlotStates states = before?.Follow(slots, place, _replicas) ?? new SlotStates(slots, place, _first);
+            var after = new ClusterView(self, slots, links, guests, states)
+            {
+                News = _membership is StaticMembership ? null : new NewsWait(_node.Time, LongestFarewell),
+            };
+            foreach (IViewObserver observer in _observers) observer.Changing(before!, after);
             return after;
         }
         catch
@@ -290,24 +308,26 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             && Array.TrueForAll(guests, member => view.Find(member.Name)?.Serves(member) == true);
     }
 
-    private MemberLink LinkTo(Member member, NodeContext node, ClusterView? before, List<MemberLink> made)
+    private MemberLink LinkTo(Member member, ClusterView? before, List<MemberLink> made)
     {
-        if (before?.Find(member.Name) is { } known && known.Serves(member)) return known;
-        var link = new MemberLink(member, _transport, Leases.Add(member.Name), _leaseCounts, node, this);
+        MemberLink? known = before?.Find(member.Name);
+        if (known?.Serves(member) == true) return known;
+        var link = new MemberLink(member, _transport, Leases.Add(member.Name), _leaseCounts, _node, this);
         made.Add(link);
+        if (known is not null) link.Succeed(known);
+        else link.IsJoining = before is not null;
         return link;
     }
 
-    private async ValueTask PublishAsync(
-        ClusterView before, ClusterView after, IReadOnlyList<IViewObserver> observers)
+    private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
         MemberLink[] left = [.. before.Links.Except(after.Links)];
         lock (_retiring) _retired.AddRange(left);   // first: what is for all members is for them too
         Volatile.Write(ref _current, after);
-        Interlocked.MemoryBarrier();   // SlotGate: publish before looking at the counts
+        Interlocked.Increment(ref _changes);   // also a barrier for SlotGate: publish before looking at the counts
         SlotSet moved = before.Mine - after.Mine;
         await Gate.CloseAsync(moved);
-        foreach (IViewObserver observer in observers)
+        foreach (IViewObserver observer in _observers)
         {
             try
             {

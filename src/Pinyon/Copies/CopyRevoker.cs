@@ -9,9 +9,11 @@ namespace Pinyon.Copies;
 /// <summary>Ends the copies of a group's entries before, or after, they change (R4).</summary>
 /// <param name="group">The group's name.</param>
 /// <param name="table">Which members hold copies.</param>
+/// <param name="stamps">Ends the objects of this node's own first level.</param>
 /// <param name="views">The cluster.</param>
 /// <param name="node">This node.</param>
-internal sealed class CopyRevoker(string group, CopyTable table, ViewPublisher views, NodeContext node)
+internal sealed class CopyRevoker(
+    string group, CopyTable table, KeyStamps stamps, ViewPublisher views, NodeContext node)
     : IAsyncDisposable
 {
     // GroupWrites has the order of a write. Here is its first part: stop granting, then revoke at all holders at once;
@@ -35,6 +37,7 @@ internal sealed class CopyRevoker(string group, CopyTable table, ViewPublisher v
     public ValueTask<CopyWrite> BeginAsync(IReadOnlyList<PeerItem> items)
     {
         var write = CopyWrite.Of(table, items, node.Time.Now);
+        stamps.Raise(items);
         return write.Holders == 0 ? new(write) : RevokeAsync(write, KeysOf(items), CancellationToken.None);
     }
 
@@ -42,12 +45,15 @@ internal sealed class CopyRevoker(string group, CopyTable table, ViewPublisher v
     public ValueTask<CopyWrite> BeginAllAsync()
     {
         var write = CopyWrite.OfAll(table, node.Time.Now);
+        stamps.Raise([]);
         return write.Holders == 0 ? new(write) : RevokeAsync(write, keys: [], CancellationToken.None);
     }
 
     /// <summary>Begins to end the copies of a key that a load has replaced. Nothing waits for it.</summary>
     public void EndOvertaken(in CacheKey key)
     {
+        stamps.Raise(key);
+
         // A reader of the old entry was noted before it read (CopyTable), so a look after the load finds it.
         if (table.HoldersOf(key.Hash, node.Time.Now) == 0) return;
 

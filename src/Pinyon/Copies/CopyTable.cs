@@ -57,8 +57,9 @@ internal sealed class CopyTable
     /// <param name="holder">The holder's mark.</param>
     /// <param name="isHot">Whether the key is read often here; else only who just had a copy gets one again.</param>
     /// <param name="now">Milliseconds.</param>
+    /// <param name="worth">What the read adds to the key's balance.</param>
     /// <returns>Whether it may have one.</returns>
-    public bool TryGrant(ulong key, ulong holder, bool isHot, long now)
+    public bool TryGrant(ulong key, ulong holder, bool isHot, long now, int worth = 1)
     {
         Stripe stripe = StripeOf(key);
         lock (stripe.Lock)
@@ -75,7 +76,7 @@ internal sealed class CopyTable
             }
 
             ulong holders = record.HoldersAt(now);
-            record = record.Touched(holders, Math.Min(record.Balance + 1, MaxBalance), now);
+            record = record.Touched(holders, Math.Min(record.Balance + worth, MaxBalance), now);
             if (stripe.Writes > 0 || record.Balance <= 0 || !(isHot || (holders & holder) != 0))
             {
                 return false;
@@ -84,6 +85,13 @@ internal sealed class CopyTable
             record = record.Granted(holder, now);
             return true;
         }
+    }
+
+    /// <summary>Whether a write of the key, or of another one of its stripe, is under way.</summary>
+    public bool IsWritten(ulong key)
+    {
+        Stripe stripe = StripeOf(key);
+        lock (stripe.Lock) return stripe.Writes > 0;
     }
 
     /// <summary>Begins a write: from now on copies of the key are not granted.</summary>

@@ -20,21 +20,25 @@ internal sealed class GroupCopies : IAsyncDisposable
     private readonly NodeContext _node;
     private readonly CopyTable _table;
     private readonly HotKeys _hot;
+    private readonly KeyStamps _stamps;
     private readonly Counter _granted = new();
 
     /// <param name="group">The group's name.</param>
     /// <param name="budget">The group's memory, of which copies have their part.</param>
     /// <param name="hot">Which of its own entries others may copy.</param>
+    /// <param name="floors">What was cleared.</param>
     /// <param name="views">The cluster.</param>
     /// <param name="node">This node.</param>
-    public GroupCopies(string group, long budget, HotKeys hot, ViewPublisher views, NodeContext node)
+    public GroupCopies(
+        string group, long budget, HotKeys hot, EntryFloors floors, ViewPublisher views, NodeContext node)
     {
         _views = views;
         _node = node;
         _hot = hot;
+        _stamps = new KeyStamps(floors);
         _table = new CopyTable(TableBytes(budget));
         Cache = new CopyCache(CacheBytes(budget));
-        Revoker = new CopyRevoker(group, _table, views, node);
+        Revoker = new CopyRevoker(group, _table, _stamps, views, node);
     }
 
     /// <summary>Copies of others' entries.</summary>
@@ -72,15 +76,27 @@ internal sealed class GroupCopies : IAsyncDisposable
         return new CopyRequest(now, Cache.LastRevocation);
     }
 
+    /// <summary>Makes the permit for an object of a first level. Call it before the view is read.</summary>
+    public CopyPermit NewPermit(in CacheKey key) => new(key.Hash, _stamps, _views);
+
+    /// <inheritdoc cref="CopyTable.IsWritten"/>
+    public bool IsWritten(in CacheKey key) => _table.IsWritten(key.Hash);
+
     /// <summary>Takes the lease and the copies that a reply carries.</summary>
-    public void Take(in CopyRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
+    /// <returns>The lease, if a first level has asked and may keep the copy itself.</returns>
+    public HeldLease? Take(in CopyRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
         ulong ring = request.Header.Ring;
-        if (sent.SentAt == 0 || reply.Lease == 0 || reply.Ring != ring) return;
+        if (sent.SentAt == 0 || reply.Lease == 0 || reply.Ring != ring) return null;
 
         long now = _node.Time.Now;
         var grant = new LeaseGrant(reply.Lease, reply.LeaseTime);
-        if (owner.Held.Take(ring, grant, sent.SentAt, now) is not { } lease) return;
+        if (owner.Held.Take(ring, grant, sent.SentAt, now) is not { } lease) return null;
+        if (request.Items is [{ IsHot: true }])
+        {
+            lease.Use(now);
+            return reply.Results[0].CopyFor > 0 ? lease : null;
+        }
 
         for (int i = 0; i < reply.Results.Count; i++)
         {
@@ -89,11 +105,14 @@ internal sealed class GroupCopies : IAsyncDisposable
                 Keep(request.Items[i].Key, result, sent, lease, now);
             }
         }
+
+        return null;
     }
 
     /// <summary>An owner is about to write: ends the copies of its request, and those on their way here.</summary>
     public void Revoke(PeerRequest request)
     {
+        _stamps.Raise(request.Items);
         if (request.Items.Count == 0) Cache.RevokeAll();
         for (int i = 0; i < request.Items.Count; i++) Cache.Revoke(request.Items[i].Key.Entry, _node.Time.Now);
     }
@@ -101,11 +120,12 @@ internal sealed class GroupCopies : IAsyncDisposable
     // ── The owner's side: grants copies and names their holders. Revoking is the Revoker's.
 
     /// <summary>Notes that a holder gets a copy of a key, if it may. Only then may the store be read for it.</summary>
-    public bool TryGrant(GrantedLease lease, in CacheKey key)
+    /// <remarks>A read of a first level counts twice: its holders get their copies back with one read each.</remarks>
+    public bool TryGrant(GrantedLease lease, in CacheKey key, bool isWanted)
     {
         long now = _node.Time.Now;
         bool isGranted = lease.NumberAt(now) != 0
-            && _table.TryGrant(key.Hash, lease.Mark, _hot.Contains(key.Hash), now);
+            && _table.TryGrant(key.Hash, lease.Mark, isWanted || _hot.Contains(key.Hash), now, isWanted ? 2 : 1);
         if (isGranted) _granted.Add(1);
         return isGranted;
     }

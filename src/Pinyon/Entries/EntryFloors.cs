@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Routing;
+using Pinyon.Text;
 
 namespace Pinyon.Entries;
 
@@ -26,6 +27,9 @@ internal sealed class EntryFloors
     /// <summary>Of what is merged when the table is full.</summary>
     private const int MergedPart = 4;
 
+    private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
+    private static readonly ulong AnyTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Any));
+
     private readonly int _maxTags;
     private readonly Lock _lock = new();
     private readonly SlotFloors _slots = new();
@@ -34,13 +38,25 @@ internal sealed class EntryFloors
     private ulong _group;
     private ulong _otherTags;
     private ulong _highest;
+    private ulong _anyTag;
+    private ulong _expired;
     private long _merged;
+    private long _raises;
 
     /// <param name="bytes">What the floors of tags may take; at least one is kept.</param>
     public EntryFloors(long bytes) => _maxTags = (int)Math.Clamp(bytes / TagBytes, 1, int.MaxValue);
 
     /// <summary>No entry above this is hidden.</summary>
     public ulong Highest => Volatile.Read(ref _highest);
+
+    /// <summary>How often a floor was raised.</summary>
+    public long Raises => Volatile.Read(ref _raises);
+
+    /// <summary>
+    /// Entries up to this version stay, but first levels take them as expired. It travels like the floor of a tag, and
+    /// is never forgotten.
+    /// </summary>
+    public ulong Expired => Volatile.Read(ref _expired);
 
     /// <summary>Floors of tags that are remembered.</summary>
     public int Tags => _tags.Count;
@@ -55,7 +71,8 @@ internal sealed class EntryFloors
     public ulong OtherTags => Volatile.Read(ref _otherTags);
 
     /// <summary>The floors of tags, by their hash.</summary>
-    public KeyValuePair<ulong, ulong>[] ToArray() => _tags.IsEmpty ? [] : _tags.ToArray();
+    public KeyValuePair<ulong, ulong>[] ToArray() =>
+        Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(ExpiredTag, Expired)];
 
     /// <summary>Hides all entries of the group up to a version.</summary>
     public void RaiseGroup(ulong version)
@@ -73,7 +90,7 @@ internal sealed class EntryFloors
         if (slots.IsEmpty) return;
         lock (_lock)
         {
-            foreach (int slot in slots.Slots()) _slots.Raise(slot, version);
+            foreach (int slot in slots) _slots.Raise(slot, version);
             _raised |= slots;
             RaiseHighestLocked(version);
         }
@@ -116,7 +133,8 @@ internal sealed class EntryFloors
         }
     }
 
-    private ulong FloorOf(ulong tag) => Math.Max(_group, _tags.GetValueOrDefault(tag, _otherTags));
+    private ulong FloorOf(ulong tag) =>
+        Math.Max(_group, tag == ExpiredTag ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
 
     /// <summary>A pass over all entries begins, which removes what is hidden.</summary>
     public void BeginSweep()
@@ -155,10 +173,14 @@ internal sealed class EntryFloors
     /// <param name="slot">Its key's slot.</param>
     /// <param name="tags">Its <see cref="TagList"/>, or nothing.</param>
     public bool Hides(ulong version, int slot, ReadOnlySpan<byte> tags) =>
-        version <= Highest
-        && (version <= Volatile.Read(ref _group)
-            || version <= _slots.At(slot)
-            || (!tags.IsEmpty && HidesTagged(version, tags)));
+        version <= Highest && (version <= _slots.At(slot) || IsCleared(version, tags));
+
+    /// <summary>Whether a clear or the removal of a tag has ended an entry, wherever it is kept.</summary>
+    public bool IsCleared(ulong version, ReadOnlySpan<byte> tags) =>
+        version <= Volatile.Read(ref _group) || (!tags.IsEmpty && HidesTagged(version, tags));
+
+    /// <summary>Whether what a load of that version brings is cleared or expired already.</summary>
+    public bool IsOvertaken(ulong version, ReadOnlySpan<byte> tags) => version <= Expired || IsCleared(version, tags);
 
     private bool HidesTagged(ulong version, ReadOnlySpan<byte> tags)
     {
@@ -167,8 +189,9 @@ internal sealed class EntryFloors
         ReadOnlySpan<byte> rest = tags[1..];
         for (int i = 0; i < tags[0]; i++)
         {
-            ReadOnlySpan<byte> tag = TagList.Next(ref rest);
-            if (_tags.TryGetValue(MemberHash.Of(tag), out ulong floor) && version <= floor) return true;
+            ulong tag = MemberHash.Of(TagList.Next(ref rest));
+            if (tag == AnyTag) return version <= Volatile.Read(ref _anyTag);
+            if (_tags.TryGetValue(tag, out ulong floor) && version <= floor) return true;
         }
 
         return false;
@@ -176,8 +199,17 @@ internal sealed class EntryFloors
 
     private void RaiseTagLocked(ulong tag, ulong version)
     {
-        if (_tags.Count >= _maxTags && !_tags.ContainsKey(tag)) MergeLocked();
-        _tags[tag] = Math.Max(_tags.GetValueOrDefault(tag), version);
+        if (tag == ExpiredTag)
+        {
+            Volatile.Write(ref _expired, Math.Max(_expired, version));
+        }
+        else
+        {
+            if (_tags.Count >= _maxTags && !_tags.ContainsKey(tag)) MergeLocked();
+            _tags[tag] = Math.Max(_tags.GetValueOrDefault(tag), version);
+            Volatile.Write(ref _anyTag, Math.Max(_anyTag, version));
+        }
+
         RaiseHighestLocked(version);
     }
 
@@ -191,5 +223,9 @@ internal sealed class EntryFloors
         Interlocked.Add(ref _merged, lowest.Length);
     }
 
-    private void RaiseHighestLocked(ulong version) => Volatile.Write(ref _highest, Math.Max(_highest, version));
+    private void RaiseHighestLocked(ulong version)
+    {
+        Volatile.Write(ref _highest, Math.Max(_highest, version));
+        Interlocked.Increment(ref _raises);
+    }
 }

@@ -24,6 +24,9 @@ internal readonly record struct EntryLook(
     /// <summary>Milliseconds that others may keep a copy of it, if they are granted one; 0 = none.</summary>
     public long CopyFor { get; init; }
 
+    /// <inheritdoc cref="EntryFloors.Expired"/>
+    public bool IsExpired { get; init; }
+
     /// <summary>Whether a loader would be asked for it.</summary>
     public bool IsMissing => State is EntryState.Absent or EntryState.Overdue;
 

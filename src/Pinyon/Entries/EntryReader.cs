@@ -113,6 +113,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return sink.Value;
     }
 
+    /// <inheritdoc cref="EntryFloors.IsOvertaken"/>
+    public bool IsOvertaken(ulong version, ReadOnlySpan<byte> tags) => floors.IsOvertaken(version, tags);
+
     /// <summary>The bytes that an entry has, without reading them; 0 = no entry.</summary>
     public long LengthOf(in CacheKey key)
     {
@@ -175,6 +178,7 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
             : new EntryLook(EntryState.Found, sink.Value, info.Flags, info.Version)
             {
                 TimeToLive = EntryTimes.Remaining(info.ExpiresAt, now),
+                IsExpired = info.Version <= floors.Expired,
                 CopyFor = CopyLife(info.Idle, info.ExpiresAt, now),
             };
     }
@@ -207,6 +211,7 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
             EntryTimes.Remaining(expiresAt, now),
             isDue && !isOverdue)
         {
+            IsExpired = info.Version <= floors.Expired,
             CopyFor = isDue ? 0 : CopyLife(info.Idle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
         };
     }

@@ -22,6 +22,9 @@ internal sealed class EntrySweep(
     private ulong _done;
     private long _forgotAt;
 
+    /// <summary>Whether old floors stay: a member is down, and may have missed them.</summary>
+    public bool KeepsFloors { get; set; }
+
     /// <summary>Looks at about so many entries; not to be called by two threads at once.</summary>
     public void Step(int count)
     {
@@ -43,7 +46,7 @@ internal sealed class EntrySweep(
     private void ForgetFloors()
     {
         long now = time.Now;
-        if (_done == 0 || now - _forgotAt < ForgetInterval) return;
+        if (_done == 0 || KeepsFloors || now - _forgotAt < ForgetInterval) return;
         _forgotAt = now;
         floors.Forget(_done, HybridClock.Subtract(clock.Now, TombstoneLife));
     }

@@ -11,9 +11,10 @@ internal sealed class SlotFloors
     private const int PartLength = 1 << PartBits;
 
     private readonly ulong[]?[] _parts = new ulong[]?[KeySlot.Count >> PartBits];
+    private int _made;
 
     /// <summary>Whether there is a floor.</summary>
-    public bool Any => Array.Exists(_parts, static part => part is not null);
+    public bool Any => Volatile.Read(ref _made) > 0;
 
     public ulong At(int slot) =>
         Volatile.Read(ref _parts[slot >> PartBits]) is { } part
@@ -24,7 +25,12 @@ internal sealed class SlotFloors
     public void Raise(int slot, ulong version)
     {
         ref ulong[]? place = ref _parts[slot >> PartBits];
-        if (place is null) Volatile.Write(ref place, new ulong[PartLength]);
+        if (place is null)
+        {
+            Volatile.Write(ref place, new ulong[PartLength]);
+            _made++;
+        }
+
         ref ulong floor = ref place![slot & (PartLength - 1)];
         if (version > floor) Volatile.Write(ref floor, version);
     }
@@ -40,7 +46,9 @@ internal sealed class SlotFloors
                 if (!except.Contains((i << PartBits) + j)) Volatile.Write(ref part[j], 0);
             }
 
-            if (!part.AsSpan().ContainsAnyExcept(0UL)) Volatile.Write(ref _parts[i], null);
+            if (part.AsSpan().ContainsAnyExcept(0UL)) continue;
+            Volatile.Write(ref _parts[i], null);
+            _made--;
         }
     }
 }

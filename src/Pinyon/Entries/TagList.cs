@@ -11,6 +11,12 @@ internal static class TagList
     /// <summary>The most bytes of a list.</summary>
     public const int MaxLength = 1 + LoadResultRules.MaxTags * (1 + LoadResultRules.MaxTagBytes);
 
+    /// <summary>Stands for more tags than an entry can have: the removal of any tag removes the entry.</summary>
+    public const string Any = "\0any";
+
+    /// <summary>No entry has this tag. Its floor is <see cref="EntryFloors.Expired"/>.</summary>
+    public const string Expired = "\0expired";
+
     public static byte[] Of(IReadOnlyList<string> tags) =>
         Pack(tags.Count, tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag)));
 

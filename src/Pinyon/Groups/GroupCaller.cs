@@ -24,7 +24,7 @@ internal sealed class GroupCaller(
     //
     // A member that is asked never asks another. Only while a slot changes hands (SlotGives) is a final request moved
     // too, by those that do not have the slot any more, or not yet. Then the caller goes on asking, until its time is
-    // over.
+    // over. The same holds for a second while a member may only be waiting for news of a change (NewsWait).
     //
     // While the link to the owner is down, the next member in the slot's order stands in for it (R6):
     //
@@ -42,9 +42,11 @@ internal sealed class GroupCaller(
     private readonly GroupCopies? _copies = owner.Copies;
     private readonly OwnerRequests _owners = new(owner.Name, owner.Counters, owner.Copies, wholes, views, node);
     private readonly LocalAnswers _here = new(owner, views, node);
-    private readonly LostMembers _lost = new(node);
+    private readonly LostMembers _lost = new(views, node);
 
     public GroupOwner Owner { get; } = owner;
+
+    public SecondLevel AsSecondLevel() => new(this, views, node);
 
     /// <summary>When a request that begins now must be over.</summary>
     public Deadline NewDeadline() => Deadline.After(timeout, node.TimeProvider);
@@ -100,13 +102,14 @@ internal sealed class GroupCaller(
     /// <summary>Does one thing to one key.</summary>
     /// <exception cref="CacheException">It has no answer.</exception>
     public ValueTask<PeerResult> AskAsync(
-        PeerOperation operation, PeerItem item, CancellationToken cancellationToken)
-    {
-        var call = new OwnerCall(views.Current, operation, [item], NewDeadline());
-        return node.Meter.Request(operation, Owner.Name) is { } watch
+        PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
+        AskAsync(new OwnerCall(views.Current, operation, [item], NewDeadline()), cancellationToken);
+
+    /// <inheritdoc cref="AskAsync(PeerOperation, PeerItem, CancellationToken)"/>
+    public ValueTask<PeerResult> AskAsync(OwnerCall call, CancellationToken cancellationToken) =>
+        node.Meter.Request(call.Operation, Owner.Name) is { } watch
             ? watch.EndAsync(AskOneAsync(call, static result => result, cancellationToken), CallerResults.OfOne)
             : AskOneAsync(call, static result => result, cancellationToken);
-    }
 
     /// <summary>Does one thing to many keys.</summary>
     public ValueTask<Answer[]> AskAsync(
@@ -192,7 +195,7 @@ internal sealed class GroupCaller(
     private async ValueTask FollowAsync(OwnerCall call, CancellationToken cancellationToken)
     {
         TimeSpan pause = ShortestPause;
-        for (int hop = 1; call.Moved(isAgain: hop > 1, views.Current) is { Count: > 0 } moved; hop++)
+        for (int hop = 1; call.Moved(views.Current) is { Count: > 0 } moved; hop++)
         {
             if (call.Deadline.Remaining == TimeSpan.Zero) break;
             if (hop > 2)

@@ -28,10 +28,15 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
     /// <summary>Of the group's memory, what the floors of its removed tags may take.</summary>
     private const int FloorPart = 64;
 
+    /// <summary>Bytes of the rights to load that are granted at a time: about 15,000 of them.</summary>
+    private const int MaxRightsBytes = 8 << 20;
+
     /// <summary>Timers wait no longer, nor does a caller.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromDays(1);
 
     private readonly NodeContext _node;
+    private readonly ViewPublisher _views;
+    private readonly long _memory;
     private readonly EntryStore _store;
     private readonly EntryFloors _floors;
     private readonly EntryReader _reader;
@@ -57,7 +62,8 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         NodeContext node)
     {
         Name = options.Name;
-        _node = node;
+        (_node, _views) = (node, views);
+        _memory = memory;
         bool hasCopies = options.HotCopies && GroupCopies.IsLargeEnough(memory);
         long entryBytes = (hasCopies ? GroupCopies.EntryBytes(memory) : memory) - memory / FloorPart;
         _store = GroupStores.Make(options, entryBytes);
@@ -77,15 +83,16 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
             _loads = new ReadThrough(options, loaded, flights, this, Counters, node.TimeProvider);
         }
 
-        Copies = hasCopies ? new GroupCopies(options.Name, memory, _hot, views, node) : null;
-        Clears = new GroupClears(Name, _floors, flights, Copies, options.Replicas, node);
+        Copies = hasCopies ? new GroupCopies(options.Name, memory, _hot, _floors, views, node) : null;
+        Rights = new LoadRights(_reader, options.LoadTimeout, MaxRightsBytes, views, node);
+        Clears = new GroupClears(Name, _floors, flights, Copies, options.Replicas, node) { Rights = Rights };
         node.Floors.Add(Clears);
         var replicated = new ReplicaEntries(_reader, _longValues.Reads, writer, _floors, node.Clock, node.Time);
         Replicas = new GroupReplicas(options, replicated, views, moves, node, replicaTimeout);
-        Slots = new SlotPass(_store, Replicas.Calls, node);
+        Slots = new SlotPass(_store, _floors, Replicas.Calls, node);
         var entries = new GroupEntries(_reader, _longValues, writer, times, node.Clock, node.Time);
         var intake = new ReplicaIntake(replicated, _floors, Replicas, views);
-        var keys = new KeyWrites(entries, intake, Clears, flights, _hot, views);
+        var keys = new KeyWrites(entries, intake, Clears, flights, _hot, views) { Rights = Rights };
         var received = new ReceivedValues(_longValues.Writes, replicated, views);
         Writes = new GroupWrites(keys, received, Copies, Replicas, views, node);
     }
@@ -99,6 +106,12 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 
     /// <summary>Hides what is cleared, and what changes of the cluster take.</summary>
     public GroupClears Clears { get; }
+
+    /// <summary>What was cleared.</summary>
+    public EntryFloors Floors => _floors;
+
+    /// <summary>The loads that callers run themselves.</summary>
+    public LoadRights Rights { get; }
 
     /// <summary>Its hot copies; null if it has none.</summary>
     public GroupCopies? Copies { get; }
@@ -120,10 +133,10 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 
     public GroupStatistics Statistics => new()
     {
-        Gets = Counters.Gets.Value,
-        Hits = Counters.Hits.Value,
-        Loads = Counters.Loads.Value,
-        LoadsDeduplicated = Counters.LoadsDeduplicated.Value,
+        Gets = Counters.Gets.Value + Counters.FirstLevelHits.Value,
+        Hits = Counters.Hits.Value + Counters.FirstLevelHits.Value,
+        Loads = Counters.Loads.Value + Counters.FactoryCalls.Value,
+        LoadsDeduplicated = Counters.LoadsDeduplicated.Value + Counters.FactoryCalls.Value,
         LocalLoads = Counters.LocalLoads.Value,
         LocalLoadErrors = Counters.LocalLoadErrors.Value,
         PeerLoads = Counters.PeerLoads.Value,
@@ -134,7 +147,11 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         Store = _store.Statistics,
         Copies = Copies?.Statistics ?? default,
         Replicas = Replicas.Statistics,
+        BudgetBytes = _memory,
     };
+
+    /// <inheritdoc cref="EntryStore.Hottest"/>
+    public IReadOnlyList<HotKey> Hottest(int count) => _store.Hottest(count, _node.Time.Now);
 
     // ── The read: look; if it is missing and the group has a loader, join or start the flight, look again, load, keep.
 
@@ -146,6 +163,20 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         EntryLook look = _reader.Look(key, longest);
         Count(key, look);
         return look;
+    }
+
+    /// <summary>Whether anything is stored for a key. Copies nothing.</summary>
+    public bool Has(in CacheKey key) => _reader.LengthOf(key) > 0;
+
+    /// <summary>Answers a get without the value, if its sender has that already.</summary>
+    /// <returns>Null: it has not.</returns>
+    public PeerResult? Confirm(in PeerItem item)
+    {
+        if (item.Expected == 0) return null;
+        EntryLook look = _reader.Peek(item.Key, out _);
+        if (look.VisibleVersion != item.Expected || look.Flags != item.Flags) return null;
+        Count(item.Key, look);
+        return PeerResults.Of(look) with { Status = PeerStatus.Unchanged };
     }
 
     /// <summary>Looks again, and loads what is not there. Only in a group with a loader.</summary>
@@ -211,8 +242,10 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         try
         {
             _store.Tick(_node.Time.Now, maxWork);
+            _sweep.KeepsFloors = _views.Current.Count(LinkState.Down) > 0;
             _sweep.Step(_floors.HasSlots ? SweepWorkOfSlots : SweepWork);
             Copies?.Tick(_node.Time.Now, maxWork);
+            Rights.Tick();
         }
         finally
         {

@@ -16,6 +16,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
         var header = new PeerHeader(call.View.Ring, node.Clock.Now, batch.Target.Final, NotAfter: ulong.MaxValue)
         {
             StandIn = batch.Target.Rank,
+            Wait = call.Operation is PeerOperation.Claim ? (long)call.Deadline.Patience.TotalMilliseconds : 0,
         };
         if (!call.Operation.IsWrite() && Moved(call, batch, header) is { Count: > 0 } moved)
         {
@@ -30,6 +31,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
             PeerOperation.Load or PeerOperation.Get => await ReadAsync(call, items, cancellationToken),
             PeerOperation.Touch => [.. items.Select(item => owner.Touch(item.Key))],
             PeerOperation.Explain => [.. items.Select(item => owner.Explain(item.Key))],
+            _ when call.Operation.IsOfRight() => [await owner.Rights.AnswerAsync(request, cancellationToken)],
             _ => await owner.Writes.WriteAsync(request, cancellationToken),
         };
         if (!call.Opens && results[0].Stream is not null)
@@ -70,7 +72,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
 
         if (call.Operation is PeerOperation.Get || !owner.HasLoader)
         {
-            return [.. items.Select(item => PeerResults.Of(owner.Look(item.Key)))];
+            return [.. items.Select(item => owner.Confirm(item) ?? PeerResults.Of(owner.Look(item.Key)))];
         }
 
         ValueTask<LoadOutcome[]> load = owner.LoadAsync(

@@ -4,6 +4,7 @@ using Pinyon.Groups.Calls;
 using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
+using Pinyon.Routing;
 using Pinyon.Versions;
 
 namespace Pinyon.Groups;
@@ -25,6 +26,11 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
     // Members may join and leave, and slots move. One that joined during the call is asked too, because it may keep
     // what was written before. One that has left answers for its slots until it has given them away.
 
+    /// <summary>
+    /// Whether members that are down are no failure, unless all owners are. They get the floor when a link opens (R8).
+    /// </summary>
+    public bool SkipsLost { get; init; }
+
     /// <exception cref="CacheException">
     /// Some members failed, and the message names them; all others have done it.
     /// </exception>
@@ -32,20 +38,17 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
     {
         using RequestWatch? watch = node.Meter.Request(operation, owner.Name);
-        ulong now = node.Clock.Now;
-        var header = new PeerHeader(
-            views.Current.Ring, now, Final: false, NotAfter: HybridClock.Add(now, deadline.Remaining));
-        var request = new PeerRequest(operation, owner.Name, header, [item]);
-
+        var request = new PeerRequest(operation, owner.Name, HeaderFor(deadline), [item]);
         ConcurrentQueue<Failed> failed = [];
         ulong highest = await AskAllAsync(request, failed, deadline, cancellationToken);
-        if (deadline.Remaining > TimeSpan.Zero)
-        {
-            request = request with { Items = [item with { State = new PeerState(highest) }] };
-            await AskAllAsync(request, failed, deadline, cancellationToken);
-        }
 
-        Judge([.. failed.Where(member => views.Holders.Contains(member.Link))]);
+        if (SkipsLost && !failed.IsEmpty) deadline = NewDeadline();
+        PeerHeader header = HeaderFor(deadline) with { Ring = request.Header.Ring };
+        request = request with { Header = header, Items = [item with { State = new PeerState(highest) }] };
+        if (deadline.Remaining > TimeSpan.Zero) await AskAllAsync(request, failed, deadline, cancellationToken);
+
+        if (SkipsLost && !failed.IsEmpty) await ReachLostAsync(request, [.. failed], cancellationToken);
+        Judge([.. failed.Where(Counts)]);
         if (watch is not null) watch.Result = RequestWatch.Done;
     }
 
@@ -84,6 +87,9 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         async Task<ulong> AskLinkAsync(MemberLink link)
         {
             Answer answer = Failures.Settle(await AskAsync(link, request, deadline, cancellationToken));
+
+            // Applications that own nothing have different groups, and keep nothing of the other ones.
+            if (link.Member.Weight == 0 && answer.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
             if (answer.Error is { } error) failed.Enqueue(new Failed(link, error));
             return answer.Result.Version;
         }
@@ -94,6 +100,42 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
             return (await owner.Writes.WriteAsync(request with { Header = header }, cancellationToken))[0].Version;
         }
     }
+
+    // A member may be lost to this node alone. So another one passes the call on, as it does when rings differ. Or it
+    // is just coming back, and received the floors before this one was raised. So it is sent the floor, which is never
+    // too late.
+    private async Task ReachLostAsync(PeerRequest request, Failed[] failed, CancellationToken cancellationToken)
+    {
+        MemberLink[] lost = [.. failed.Select(member => member.Link)];
+        Task pings = Task.WhenAll(lost
+            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down })
+            .Select(link => link.AnswersAsync()));
+        PeerRequest floor = request with { Header = request.Header with { Final = true, NotAfter = ulong.MaxValue } };
+        foreach (MemberLink link in lost) _ = link.TrySendAsync(floor, views.LongestFarewell);
+        if (views.Current.Links.Except(lost).FirstOrDefault() is { } other)
+        {
+            Deadline deadline = NewDeadline();
+            PeerRequest relayed = request with { Header = HeaderFor(deadline) with { Ring = 0 } };
+            await AskAsync(other, relayed, deadline, cancellationToken);
+        }
+
+        await pings;
+    }
+
+    // A silent member may have used up the time, and is skipped only after the others have tried to reach it.
+    private Deadline NewDeadline() => Deadline.After(views.LongestFarewell, node.TimeProvider);
+
+    private PeerHeader HeaderFor(Deadline deadline)
+    {
+        ulong now = node.Clock.Now;
+        return new PeerHeader(views.Current.Ring, now, Final: false, HybridClock.Add(now, deadline.Remaining));
+    }
+
+    private bool Counts(Failed member) => views.Holders.Contains(member.Link) && !(SkipsLost && MaySkip(member.Link));
+
+    // The copies of a member that owns nothing were ended by their owners.
+    private bool MaySkip(MemberLink link) => link.Member.Weight == 0
+        || (link.State is LinkState.Down && !(SlotSet.All - views.Current.Lost).IsEmpty);
 
     private async ValueTask<Answer> AskAsync(
         MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
@@ -124,7 +166,8 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         }
     }
 
-    private static void Judge(IReadOnlyList<Failed> failed)
+    /// <exception cref="CacheException">There are members that failed.</exception>
+    public static void Judge(IReadOnlyList<Failed> failed)
     {
         if (failed.Count == 0) return;
 
@@ -136,5 +179,5 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
     }
 
     /// <summary>A member that has not done it, and why.</summary>
-    private readonly record struct Failed(MemberLink Link, CacheException Error);
+    public readonly record struct Failed(MemberLink Link, CacheException Error);
 }

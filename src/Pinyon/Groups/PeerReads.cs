@@ -65,11 +65,12 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
                 }
             }
 
-            // 2. Lend the first value if it is long.
+            // 2. Lend the first value if it is long. Only a first level keeps a copy of that.
             if (answer.Results[0].Status is PeerStatus.NotSent)
             {
+                bool isCopied = request.Items[0].IsHot && TryGrant(group, holder, request.Items[0]);
                 EntryLook look = group.Open(request.Items[0].Key);
-                answer.SetFirst(IsLoaded(group, request, look) ? null : PeerResults.Of(look) with { CopyFor = 0 });
+                answer.SetFirst(IsLoaded(group, request, look) ? null : Copied(PeerResults.Of(look), isCopied));
             }
 
             // 3. Load what is missing. It is in memory then, and counted until it is sent.
@@ -98,7 +99,8 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
     private PeerResult? LookUp(
         GroupOwner group, ClusterView view, PeerRequest request, GrantedLease? holder, int place, int longest)
     {
-        CacheKey key = request.Items[place].Key;
+        PeerItem item = request.Items[place];
+        CacheKey key = item.Key;
         if (view.IsMoved(key.Slot, request.Header, out PeerResult moved))
         {
             node.Counters.Moved.Add(1);
@@ -106,13 +108,18 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
         }
 
         // The holder of a copy is noted before the store is read (CopyTable).
-        bool isCopied = holder is not null && group.Copies is not null && group.Copies.TryGrant(holder, key);
+        bool isCopied = TryGrant(group, holder, item);
+        if (group.Confirm(item) is { } unchanged) return Copied(unchanged, isCopied);
         EntryLook look = group.Look(key, longest);
-        if (IsLoaded(group, request, look)) return null;
-
-        PeerResult result = PeerResults.Of(look);
-        return isCopied ? result : result with { CopyFor = 0 };
+        return IsLoaded(group, request, look) ? null : Copied(PeerResults.Of(look), isCopied);
     }
+
+    private static bool TryGrant(GroupOwner group, GrantedLease? holder, in PeerItem item) =>
+        holder is not null && group.Copies is not null
+        && group.Copies.TryGrant(holder, item.Key, isWanted: item.IsHot && group.Has(item.Key));
+
+    private static PeerResult Copied(in PeerResult result, bool isCopied) =>
+        isCopied ? result : result with { CopyFor = 0 };
 
     private static bool IsLoaded(GroupOwner group, PeerRequest request, in EntryLook look) =>
         look.IsMissing && request.Operation is PeerOperation.Load && group.HasLoader;

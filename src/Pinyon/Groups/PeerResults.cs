@@ -12,6 +12,7 @@ internal static class PeerResults
         EntryState.Found => new PeerResult(PeerStatus.Found, look.Value, look.Flags, look.Version, look.TimeToLive)
         {
             CopyFor = look.CopyFor,
+            IsExpired = look.IsExpired,
             Stream = look.Stream,
         },
         EntryState.TooLong => new PeerResult(PeerStatus.NotSent),

@@ -32,9 +32,13 @@ internal sealed class PeerService(
     /// <summary>What measurements call a group that this node does not have: strangers must not choose tags.</summary>
     private const string UnknownGroup = "unknown";
 
+    private const int MaxLoggedName = 100;
+
     private readonly PeerReads _reads = new(budget, node);
 
-    public PeerHello Hello => new(views.Current.Self.Name, views.Current.Self.Instance, node.Clock.Now);
+    public required Channels Channels { get; init; }
+
+    public PeerHello Hello => node.Hello;
 
     public IEnumerable<PeerFloors> Floors => node.Floors.All;
 
@@ -56,21 +60,25 @@ internal sealed class PeerService(
         {
             PeerOperation.Renew => ([], BudgetShare.None),
             PeerOperation.Take => (
-                [await gives.AnswerAsync(request.Items[0]) with { Version = takes.Process }], BudgetShare.None),
-            PeerOperation.Give => ([await takes.AnswerAsync(request, gives.IsLeaving)], BudgetShare.None),
+                [await gives.AnswerAsync(request) with { Version = takes.Instance }], BudgetShare.None),
+            PeerOperation.Give => ([await takes.AnswerAsync(request)], BudgetShare.None),
+            PeerOperation.Publish => ([await Channels.AnswerAsync(request.Items[0])], BudgetShare.None),
             _ when group is null => (WithoutGroup(view, request), BudgetShare.None),
             PeerOperation.Get or PeerOperation.Load =>
                 await _reads.AnswerAsync(group, view, request, holder, cancellationToken),
             PeerOperation.Revoke => (Revoke(group, request), BudgetShare.None),
             PeerOperation.Explain or PeerOperation.Touch => await TellAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
+            _ when request.Operation.IsOfRight() =>
+                ([await group.Rights.AnswerAsync(request, cancellationToken)], BudgetShare.None),
             _ when request.Operation.IsForAll() =>
                 (await ClearAsync(group, view, request, cancellationToken), BudgetShare.None),
             _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetShare.None),
         };
         LeaseGrant lease = views.Leases.End(holder, request);
         if (watch is not null) watch.Result = RequestWatch.Answered;
-        return new PeerReply(view.Ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
+        ulong ring = takes.HasBegun ? view.Ring : 0;   // so that others go on asking its stand-ins (R6)
+        return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
             Share = share,
             Threads = request.Operation is PeerOperation.Load ? group?.LoadThreads : null,
@@ -78,10 +86,20 @@ internal sealed class PeerService(
     }
 
     // Members may have different groups: the owner may have this one.
-    private PeerResult[] WithoutGroup(ClusterView view, PeerRequest request) => [.. request.Items.Select(item =>
-        request.Operation.IsForOwner() && IsMoved(view, request, item.Key, out PeerResult moved)
-            ? moved
-            : new PeerResult(PeerStatus.NoSuchGroup))];
+    private PeerResult[] WithoutGroup(ClusterView view, PeerRequest request)
+    {
+        if (view.Self.Weight > 0)
+        {
+            string name = request.Group[..Math.Min(request.Group.Length, MaxLoggedName)];
+            node.Counters.LastMissingGroup = Uri.EscapeDataString(name);
+            node.Counters.MissingGroups.Add(1);
+        }
+
+        return [.. request.Items.Select(item =>
+            request.Operation.IsForOwner() && IsMoved(view, request, item.Key, out PeerResult moved)
+                ? moved
+                : new PeerResult(PeerStatus.NoSuchGroup))];
+    }
 
     private static PeerResult[] Revoke(GroupOwner group, PeerRequest request)
     {

@@ -15,5 +15,5 @@ internal sealed class CurrentMoves
     }
 
     /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
-    public MemberLink? HeirOf(int slot) => All?.HeirOf(slot);
+    public MemberLink? NextHolderOf(int slot) => All?.NextHolderOf(slot);
 }

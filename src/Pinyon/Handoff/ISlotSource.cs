@@ -6,16 +6,19 @@ namespace Pinyon.Handoff;
 /// <summary>A group, whose entries go along when this node gives slots away.</summary>
 internal interface ISlotSource
 {
-    /// <summary>Whether there is no entry at all.</summary>
+    /// <summary>Whether there is nothing that others could lack: no entry, and no trace of a removal.</summary>
     bool IsEmpty { get; }
 
     /// <summary>Counts the entries of some slots.</summary>
     long CountOf(SlotSet slots);
 
+    /// <summary>Drops the entries up to a version, at this node alone.</summary>
+    void DropUpTo(ulong version);
+
     /// <summary>How many members keep an entry besides its owner.</summary>
     int Replicas { get; }
 
     /// <summary>Brings each member what there is of the slots that it gets. What a member does not take at once is in
-    /// its <see cref="MemberLink.Missed"/>. Does not throw.</summary>
+    /// its <see cref="MemberLink.Missed"/>. Ends early when no member can have all any more. Does not throw.</summary>
     Task BringAsync(SlotMoves moves);
 }

@@ -19,7 +19,7 @@ internal sealed class ReplicaRefill(
     // remembers which replicas have all of it, and brings it to the others in one pass over the groups:
     //
     //   has all of a slot       after such a pass; or it was the slot's holder, and has given it to this node
-    //   does not any more       it is another process, is no replica of the slot by the present view, or has missed
+    //   does not any more       it is another instance, is no replica of the slot by the present view, or has missed
     //                           more writes than its backlog can hold
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(5);
@@ -29,14 +29,14 @@ internal sealed class ReplicaRefill(
     private readonly Lock _lock = new();
     private readonly Dictionary<MemberLink, Replica> _known = [];
 
-    /// <summary>A member has told which process it is.</summary>
-    public void Note(MemberLink link, ulong process)
+    /// <summary>A member has told which instance it is.</summary>
+    public void Note(MemberLink link, ulong instance)
     {
         if (_replicas == 0) return;
         lock (_lock)
         {
-            if (process == 0 || (_known.TryGetValue(link, out Replica? known) && known.Process == process)) return;
-            _known[link] = new Replica(process, SlotSet.Empty, link.Missed.Forgotten);
+            if (instance == 0 || (_known.TryGetValue(link, out Replica? known) && known.Instance == instance)) return;
+            _known[link] = new Replica(instance, SlotSet.Empty, link.Missed.Forgotten);
         }
 
         Wake();
@@ -48,6 +48,17 @@ internal sealed class ReplicaRefill(
         lock (_lock)
         {
             if (_known.TryGetValue(link, out Replica? known)) _known[link] = known.With(slots);
+        }
+    }
+
+    /// <summary>Whether a replica that can be reached lacks entries of this node.</summary>
+    public bool IsAnyBehind()
+    {
+        ClusterView view = views.Current;
+        lock (_lock)
+        {
+            return view.Links.Any(link => link.CanTake && (link.Missed.IsRefused
+                || !(SlotsOf(view, link) - (_known.GetValueOrDefault(link)?.Whole ?? SlotSet.Empty)).IsEmpty));
         }
     }
 
@@ -93,13 +104,14 @@ internal sealed class ReplicaRefill(
         if (!move.IsWhole) return false;
         lock (_lock)
         {
-            if (!_known.TryGetValue(move.To, out Replica? known) || known.Process != move.Process) return false;
+            if (!_known.TryGetValue(move.To, out Replica? known) || known.Instance != move.Instance) return false;
             _known[move.To] = known.With(move.Slots).Within(SlotsOf(views.Current, move.To));
         }
 
-        if (move.Entries > 0)
+        (long entries, long bytes) = moves.CountOf(move.Slots);
+        if (entries > 0)
         {
-            NodeLog.ReplicaRefilled(node.Logger, move.To.Member.Name, move.Slots.Count, move.Entries, move.Bytes >> 20);
+            NodeLog.ReplicaRefilled(node.Logger, move.To.Member.Name, move.Slots.Count, entries, bytes >> 20);
         }
 
         return true;
@@ -116,10 +128,10 @@ internal sealed class ReplicaRefill(
                 if (!link.CanTake) continue;
                 Replica now = known.Forgotten == link.Missed.Forgotten
                     ? known
-                    : new Replica(known.Process, SlotSet.Empty, link.Missed.Forgotten);
+                    : new Replica(known.Instance, SlotSet.Empty, link.Missed.Forgotten);
                 _known[link] = now;
                 SlotSet missing = SlotsOf(view, link) - now.Whole;
-                if (!missing.IsEmpty) return new SlotMove(link, missing, now.Process);
+                if (!missing.IsEmpty) return new SlotMove(link, missing, now.Instance);
             }
 
             return null;
@@ -130,10 +142,10 @@ internal sealed class ReplicaRefill(
     private SlotSet SlotsOf(ClusterView view, MemberLink link) => view.Mine & view.KeptBy(link, _replicas);
 
     /// <summary>What is known of a member.</summary>
-    /// <param name="Process">Which process it is.</param>
+    /// <param name="Instance">Which instance it is.</param>
     /// <param name="Whole">Slots of which it has all that this node has.</param>
     /// <param name="Forgotten">Writes for which its backlog had no place, when this was found out.</param>
-    private sealed record Replica(ulong Process, SlotSet Whole, long Forgotten)
+    private sealed record Replica(ulong Instance, SlotSet Whole, long Forgotten)
     {
         public Replica With(SlotSet more) => this with { Whole = Whole | more };
 

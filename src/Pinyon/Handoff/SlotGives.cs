@@ -1,6 +1,6 @@
-using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
+using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Routing;
@@ -14,12 +14,14 @@ namespace Pinyon.Handoff;
 /// <param name="sources">The groups.</param>
 /// <param name="current">What they bring along when they write.</param>
 /// <param name="refill">Learns of members that start anew.</param>
+/// <param name="absences">Knows who was away for too long.</param>
 /// <param name="node">This node.</param>
 internal sealed class SlotGives(
     ViewPublisher views,
     IReadOnlyList<ISlotSource> sources,
     CurrentMoves current,
     ReplicaRefill refill,
+    Absences absences,
     NodeContext node)
     : IViewObserver
 {
@@ -51,19 +53,18 @@ internal sealed class SlotGives(
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
 
     private readonly WorkLoop _loop = new(views, node.Logger, LongestPause);
-    private readonly LostProcesses _lost = new(node.Time);
+    private readonly LostInstances _lost = new(node.Time);
+    private readonly GivenSlots _given = new(views);
 
-    /// <summary>By slot: after which farewell it is forgotten.</summary>
-    private readonly int[] _farewells = new int[KeySlot.Count];
-
-    /// <summary>By slot: the process that it was given to last.</summary>
-    private readonly ulong[] _heirs = new ulong[KeySlot.Count];
+    /// <summary>By slot: the instance that it was given to last.</summary>
+    private readonly ulong[] _givenTo = new ulong[KeySlot.Count];
 
     private readonly Lock _lock = new();
-    private SlotSet _closing = SlotSet.Empty;
+
+    /// <summary>What was a lost owner's, and goes along with this node's own slots when it leaves: once.</summary>
+    private SlotSet _saved = SlotSet.Empty;
+
     private HandoffStatistics _past;
-    private int _lastFarewell;
-    private volatile bool _isLeaving;
 
     /// <summary>What is on its way, and what was.</summary>
     public HandoffStatistics Statistics
@@ -72,13 +73,10 @@ internal sealed class SlotGives(
         {
             lock (_lock)
             {
-                IReadOnlyList<SlotMove> moves = current.All?.All ?? [];
-                return _past with
+                return With(current.All) with
                 {
                     SlotsLeaving = Leaving().Count,
                     SlotsAwaited = views.Current.States.In(SlotState.Awaited).Count,
-                    Entries = _past.Entries + moves.Sum(move => move.Entries),
-                    Bytes = _past.Bytes + moves.Sum(move => move.Bytes),
                 };
             }
         }
@@ -92,11 +90,12 @@ internal sealed class SlotGives(
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task LeaveAsync(CancellationToken cancellationToken)
     {
-        bool isFirst = !_isLeaving;
-        _isLeaving = true;
-        Wake();
+        bool isFirst = !node.IsLeaving;
+        node.IsLeaving = true;
         try
         {
+            await NoticeLostAsync().WaitAsync(cancellationToken);
+            Wake();
             await _loop.WhenIdle.WaitAsync(cancellationToken);
 
             // What no member could take, and what was written in place of a silent one, is nowhere else. If the process
@@ -119,7 +118,7 @@ internal sealed class SlotGives(
     {
         SlotSet slots = Leaving();
         long entries = sources.Sum(source => source.CountOf(slots));
-        long missing = entries - (current.All?.All.Sum(move => move.Entries) ?? 0);
+        long missing = entries - (current.All?.CountOf(slots).Entries ?? 0);
         if (missing > 0) NodeLog.HandoffCutShort(node.Logger, slots.Count, missing, entries);
     }
 
@@ -128,8 +127,10 @@ internal sealed class SlotGives(
     {
         ClusterView view = views.Current;
         SlotSet own = view.Mine & view.Owned;
-        return Volatile.Read(ref _closing) | (view.Mine - own)
-            | (_isLeaving ? own.Where(slot => SlotMoves.HeirOf(view, slot, _isLeaving) is not null) : SlotSet.Empty);
+        SlotSet leaving = _given.Closing | (view.Mine - own);
+        return node.IsLeaving
+            ? leaving | own.Where(slot => SlotMoves.NextHolderOf(view, slot, isLeaving: true) is not null)
+            : leaving;
     }
 
     void IViewObserver.Changing(ClusterView before, ClusterView after)
@@ -138,77 +139,124 @@ internal sealed class SlotGives(
 
     void IViewObserver.Changed(ClusterView before, ClusterView after)
     {
-        if (before.Members == after.Members) return;
-        _lost.Keep(after);
-        _ = ForgetAsync(after.States.In(SlotState.Given));
+        if (before.Members != after.Members)
+        {
+            _lost.Keep(after);
+            _ = _given.ForgetAsync(after.States.In(SlotState.Given));
+        }
+        else if ((after.Mine - after.Owned - before.Mine).IsEmpty)
+        {
+            return;   // it was given nothing that is another member's
+        }
+
         Wake();
     }
 
     void IViewObserver.Noticed(MemberLink link)
     {
         _lost.Note(link);
-        if (link.CanTake) Wake();
+        if (link.State is LinkState.Down) _ = _given.ForgetLostAsync();
+        if (link.CanTake || node.IsLeaving) Wake();
     }
 
     /// <summary>A member has asked for the slots that it shall own.</summary>
-    /// <param name="item">Its name, the number of its process, whether that is starting, and the slots. Without a name
-    /// it only asks.</param>
+    /// <param name="request">A <see cref="SlotTake"/>.</param>
     /// <returns>Those that this node has now: it brings them as soon as it knows the member too. Busy: the member is
-    /// starting, and not known yet; there may be more when it is.</returns>
-    public async ValueTask<PeerResult> AnswerAsync(PeerItem item)
+    /// starting, and not known yet; there may be more when it is. Or it has asked for no slots, and entries are still
+    /// on their way (<see cref="SpareReplicas"/>).</returns>
+    public async ValueTask<PeerResult> AnswerAsync(PeerRequest request)
     {
-        var wanted = SlotSet.FromBytes(item.Value.Span);
-        MemberLink? link = views.Current.Find(Encoding.UTF8.GetString(item.Key.Bytes.Span));
+        var take = SlotTake.Of(request);
+        if (take.IsStarting) (views.Membership as IPolledMembership)?.LookSoon();
+        absences.Hear(take.Sender, take.Side);
+        MemberLink? link = views.Current.Find(take.Sender);
         if (link is not null)
         {
             long lostAt = _lost.LostAt(link);
-            bool isNew = link.Process != item.Expected && (item.Flags != 0 || lostAt != 0);
-            (link.Process, link.IsLeaving) = (item.Expected, false);
-            if (link.State is LinkState.Down) _ = link.AnswersAsync();   // it was not there yet, and is now
+            bool isNew = link.Instance != take.Instance && (take.IsStarting || lostAt != 0);
+            bool wasKilled = take.IsStarting && !link.IsLeaving && !link.IsJoining;
+            (link.Instance, link.IsLeaving, link.IsJoining) = (take.Instance, false, false);
+            Task back = link.State is LinkState.Down ? link.AnswersAsync() : Task.CompletedTask;
             if (isNew) _lost.NoteStart(link);
+            if (isNew && wasKilled) link.Restarts++;
             if (isNew && sources.Any(source => !source.IsEmpty))
             {
                 // It may ask again while it starts, and have some of them from this node already.
-                SlotSet missing = wanted.Where(slot => _heirs[slot] != item.Expected);
-                await StandDownAsync(link, missing, lostAt);
+                SlotSet missing = take.Slots.Where(slot => _givenTo[slot] != take.Instance);
+                await StandDownAsync(link, missing, lostAt, wasKilled);
             }
 
-            refill.Note(link, item.Expected);
+            refill.Note(link, take.Instance);
             Wake();
+
+            // Otherwise this node would still write in its place when it begins to answer.
+            if (isNew) await back.EndsWithinAsync(AnswerTime / 2, node.TimeProvider, CancellationToken.None);
         }
 
-        SlotSet held = wanted & (views.Current.Mine | Volatile.Read(ref _closing));
-        return new PeerResult(link is null && item.Flags != 0 ? PeerStatus.Busy : PeerStatus.Found, held.ToBytes());
+        SlotSet held = take.Slots & (views.Current.Mine | _given.Closing);
+        bool isBusy = take.Slots.IsEmpty ? IsMoving() : link is null && take.IsStarting;
+        PeerStatus status = isBusy ? PeerStatus.Busy : PeerStatus.Found;
+        return new PeerResult(status, held.ToBytes(), Flags: absences.SideWithout(take.Sender));
     }
 
+    private bool IsMoving() => views.IsChanging || current.All is not null || refill.IsAnyBehind()
+        || !views.Current.States.In(SlotState.Awaited).IsEmpty
+        || SlotMoves.Due(views.Current, node.IsLeaving).Count > 0;
+
     // A member has started anew, and this node has answered in its place, or has kept replicas: what is here is brought
-    // to it like everything else. What is left of slots that this node has just given to the last process is out of
-    // date, and is hidden first, unless this node keeps a replica of them.
-    private async Task StandDownAsync(MemberLink link, SlotSet wanted, long lostAt)
+    // to it like everything else. So is what this node has of other owners that are lost, if the member comes first in
+    // their place: no other one has it. What is left of slots that this node has just given to the last instance is out
+    // of date, and is hidden first, unless this node keeps a replica of them. After a kill each replica brings
+    // what it has: those before it may have been killed too, and be back before this node has noticed.
+    private async Task StandDownAsync(MemberLink link, SlotSet wanted, long lostAt, bool wasKilled)
     {
         await views.ChangeAsync(view => view.States.With(
-            (wanted & view.OwnedBy(link) & view.States.In(SlotState.Given)) - Volatile.Read(ref _closing),
+            (wanted & view.OwnedBy(link) & view.States.In(SlotState.Given)) - _given.Closing,
             SlotState.Others));
+        await NoticeLostAsync();
         await views.ChangeAsync(view =>
         {
-            HashSet<MemberLink> empty =
-                [.. view.Links.Where(other => other == link || _lost.IsEmpty(other, lostAt))];
-            return view.States.With(
-                (wanted & view.OwnedBy(link) & view.States.In(SlotState.Others) & view.Kept(ClusterView.MostStandIns))
-                    .Where(slot => view.LinksBefore(slot).All(empty.Contains)),
-                SlotState.Held);
+            Func<MemberLink, bool> hasEntries =
+                view.Links.Where(other => other != link && !_lost.IsEmpty(other, lostAt)).ToHashSet().Contains;
+            SlotSet slots = (wanted & view.OwnedBy(link))
+                | view.Lost.Where(slot => view.Follows(slot, other => other == link));
+            slots = (slots & view.Kept(ClusterView.MostStandIns)).Where(slot => !view.Follows(slot, hasEntries));
+            if (wasKilled) slots |= wanted & view.OwnedBy(link) & view.Kept(sources.Max(source => source.Replicas));
+            return view.States.With(slots & view.States.In(SlotState.Others), SlotState.Held);
         });
     }
+
+    /// <summary>Finds out which members are lost: perhaps none has been asked since.</summary>
+    private async Task NoticeLostAsync()
+    {
+        await Task.WhenAll(
+            views.Current.Links.Where(link => link.State is not LinkState.Down).Select(link => link.AnswersAsync()));
+        await _given.ForgetLostAsync();
+    }
+
+    // This node leaves, and comes first in place of a lost owner: what it has written there, or kept as a replica, may
+    // be nowhere else.
+    private Task HoldLostAsync() => views.ChangeAsync(view =>
+    {
+        SlotSet lost = view.Links
+            .Where(link => link is { State: LinkState.Down, IsLeaving: false })
+            .Aggregate(SlotSet.Empty, (slots, link) => slots | view.OwnedBy(link));
+        SlotSet slots = ((lost & view.States.In(SlotState.Others)) - _saved).Where(view.IsNext);
+        _saved |= slots;
+        return view.States.With(slots, SlotState.Held);
+    });
 
     /// <summary>Brings and gives what there is now.</summary>
     private async Task<WorkRound> MoveAsync()
     {
-        Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, _isLeaving);
+        if (node.IsLeaving) await HoldLostAsync();
+        Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
         SlotMove?[] offers = await Task.WhenAll(due.Select(pair => OfferAsync(pair.Key, pair.Value)));
         var moves = new SlotMoves([.. offers.OfType<SlotMove>()]);
         if (moves.All.Count == 0) return WorkRound.Later;
         current.All = moves;
+        using ITimer progress = moves.LogProgress(node);
         try
         {
             foreach (SlotMove move in moves.All)
@@ -217,7 +265,7 @@ internal sealed class SlotGives(
             }
 
             await Task.WhenAll(sources.Select(source => source.BringAsync(moves)));
-            bool[] areGiven = await Task.WhenAll(moves.All.Select(GiveAsync));
+            bool[] areGiven = await Task.WhenAll(moves.All.Select(move => GiveAsync(move, moves)));
             return areGiven.Contains(true) ? WorkRound.Again : WorkRound.Later;
         }
         finally
@@ -231,12 +279,14 @@ internal sealed class SlotGives(
         lock (_lock)
         {
             current.All = null;
-            _past = _past with
-            {
-                Entries = _past.Entries + moves.All.Sum(move => move.Entries),
-                Bytes = _past.Bytes + moves.All.Sum(move => move.Bytes),
-            };
+            _past = With(moves);
         }
+    }
+
+    private HandoffStatistics With(SlotMoves? moves)
+    {
+        (long entries, long bytes) = moves?.CountOf(SlotSet.All) ?? default;
+        return _past with { Entries = _past.Entries + entries, Bytes = _past.Bytes + bytes };
     }
 
     private bool IsOwing()
@@ -250,40 +300,41 @@ internal sealed class SlotGives(
     /// <summary>Asks a member which slots it takes: it may see other members, or be leaving too.</summary>
     private async Task<SlotMove?> OfferAsync(MemberLink link, SlotSet slots)
     {
-        if (await AskAsync(link, slots, process: 0) is not { } answer) return null;
+        if (await AskAsync(link, slots, receiver: 0) is not { } answer) return null;
         var answered = SlotSet.FromBytes(answer.Value.Span);
         SlotSet taken = slots & answered;
         return taken.IsEmpty ? null : new SlotMove(link, taken, answer.Version);
     }
 
-    private async Task<bool> GiveAsync(SlotMove move)
+    private async Task<bool> GiveAsync(SlotMove move, SlotMoves moves)
     {
         await HasAllAsync(move);   // or most of it, while it is written on
         if (!move.IsWhole || move.To.Missed.IsRefused) return false;
         SlotSet slots = SlotSet.Empty;
         await views.ChangeAsync(view =>
         {
-            slots = (move.Slots & view.Mine).Where(slot => SlotMoves.HeirOf(view, slot, _isLeaving) == move.To);
-            foreach (int slot in slots.Slots()) _farewells[slot] = 0;   // it was given before, and came back
-            Close(slots, isClosing: true);
+            slots = (move.Slots & view.Mine)
+                .Where(slot => SlotMoves.NextHolderOf(view, slot, node.IsLeaving) == move.To);
+            _given.BeginClosing(slots);
             return view.States.With(slots, SlotState.Given, move.To.Member);
         });
         if (slots.IsEmpty) return false;
 
         bool isGiven = await HasAllAsync(move)
-            && await AskAsync(move.To, slots, move.Process) is { Value.IsEmpty: false };
+            && await AskAsync(move.To, slots, move.Instance) is { Value.IsEmpty: false };
         if (!isGiven)
         {
             await views.ChangeAsync(view => view.States.With(
                 slots & view.States.In(SlotState.Given), SlotState.Held));
         }
 
-        foreach (int slot in slots.Slots()) _heirs[slot] = isGiven ? move.Process : 0;
-        Close(slots, isClosing: false);
+        foreach (int slot in slots) _givenTo[slot] = isGiven ? move.Instance : 0;
+        _given.EndClosing(slots);
         if (!isGiven) return false;
         lock (_lock) _past = _past with { SlotsGiven = _past.SlotsGiven + slots.Count };
-        NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, move.Entries, move.Bytes >> 20);
-        _ = ForgetAsync(slots);
+        (long entries, long bytes) = moves.CountOf(slots);
+        NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes >> 20);
+        _ = _given.ForgetAsync(slots);
         return true;
     }
 
@@ -299,26 +350,25 @@ internal sealed class SlotGives(
         return move.IsWhole && move.To.Missed.IsEmpty;
     }
 
-    /// <summary>Whether this node gives all that it has, and takes nothing.</summary>
-    public bool IsLeaving => _isLeaving;
-
     /// <summary>Offers slots, or gives them, until the member has answered.</summary>
     /// <returns>Null: it is lost.</returns>
-    private async Task<PeerResult?> AskAsync(MemberLink link, SlotSet slots, ulong process)
+    private async Task<PeerResult?> AskAsync(MemberLink link, SlotSet slots, ulong receiver)
     {
-        PeerRequest request = SlotTakes.RequestOf(
-            PeerOperation.Give, views.Current, node, slots, process, _isLeaving);
-        ulong notAfter = 0;
+        ClusterView view = views.Current;
+        string name = link.Member.Name;
+        var give = new SlotGive(slots, view.Self.Name, receiver, node.IsLeaving) { Side = absences.SideWithout(name) };
+        (ulong clock, ulong notAfter) = (node.Clock.Now, 0);
         long began = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsEnded
             && node.TimeProvider.GetElapsedTime(began) < SlotTakes.LongestAsking)
         {
             notAfter = HybridClock.Add(node.Clock.Now, AnswerTime);
-            request = request with { Header = request.Header with { NotAfter = notAfter } };
+            PeerRequest request = give.ToRequest(view.Ring, clock, notAfter);
             try
             {
                 PeerResult answer = (await link.AskAsync(request, AnswerTime, CancellationToken.None)).Results[0];
                 link.IsLeaving = answer.Status is PeerStatus.NotFound;
+                absences.Hear(name, answer.Flags);
                 return answer;
             }
             catch (PeerException)
@@ -330,27 +380,5 @@ internal sealed class SlotGives(
         // What was sent may still arrive: this node takes the slots back when it would be refused.
         if (!link.IsGone) await views.DelayAsync(HybridClock.Between(node.Clock.Now, notAfter));
         return null;
-    }
-
-    private async Task ForgetAsync(SlotSet slots)
-    {
-        if (slots.IsEmpty) return;
-        int farewell = Interlocked.Increment(ref _lastFarewell);
-        foreach (int slot in slots.Slots()) _farewells[slot] = farewell;
-        do
-        {
-            await views.DelayAsync(views.LongestFarewell);
-            await views.ChangeAsync(view => view.States.With(
-                PastOf(view).Where(slot => !view.IsBroughtBack(slot)), SlotState.Others));
-        }
-        while (!views.IsEnded && !PastOf(views.Current).IsEmpty);
-
-        SlotSet PastOf(ClusterView view) => ((slots & view.States.In(SlotState.Given)) - view.Owned - _closing)
-            .Where(slot => _farewells[slot] == farewell);
-    }
-
-    private void Close(SlotSet slots, bool isClosing)
-    {
-        lock (_lock) Volatile.Write(ref _closing, isClosing ? _closing | slots : _closing - slots);
     }
 }

@@ -1,4 +1,6 @@
+using System.Runtime.InteropServices;
 using Pinyon.Cluster;
+using Pinyon.Observation;
 using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
@@ -6,15 +8,21 @@ namespace Pinyon.Handoff;
 /// <summary>Slots that this node holds and is bringing to their next holders.</summary>
 internal sealed class SlotMoves
 {
-    private readonly SlotMove?[] _moves = new SlotMove?[KeySlot.Count];
+    private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
+
+    /// <summary>By slot: its place in <see cref="All"/>, from 1; 0 = it is not moving.</summary>
+    private readonly ushort[] _places = new ushort[KeySlot.Count];
+
+    private readonly Dictionary<int, (long Entries, long Bytes)> _brought = [];
+    private readonly Lock _lock = new();
 
     /// <param name="all">One for each member.</param>
     public SlotMoves(IReadOnlyList<SlotMove> all)
     {
         All = all;
-        foreach (SlotMove move in all)
+        for (int i = 0; i < all.Count; i++)
         {
-            foreach (int slot in move.Slots.Slots()) _moves[slot] = move;
+            foreach (int slot in all[i].Slots) _places[slot] = (ushort)(i + 1);
         }
     }
 
@@ -22,22 +30,57 @@ internal sealed class SlotMoves
     public IReadOnlyList<SlotMove> All { get; }
 
     /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
-    public MemberLink? HeirOf(int slot) => _moves[slot]?.To;
+    public MemberLink? NextHolderOf(int slot) => _places[slot] is > 0 and var place ? All[place - 1].To : null;
 
-    /// <summary>The move that a slot belongs to; null: it is not moving.</summary>
-    public SlotMove? this[int slot] => _moves[slot];
+    /// <summary>Counts an entry that is brought.</summary>
+    public void Count(int slot, long bytes)
+    {
+        lock (_lock)
+        {
+            ref (long Entries, long Bytes) sum = ref CollectionsMarshal.GetValueRefOrAddDefault(_brought, slot, out _);
+            sum = (sum.Entries + 1, sum.Bytes + bytes);
+        }
+    }
+
+    /// <summary>The entries of some slots that were brought so far, and the bytes of their keys and values.</summary>
+    public (long Entries, long Bytes) CountOf(SlotSet slots)
+    {
+        lock (_lock)
+        {
+            var some = _brought.Where(each => slots.Contains(each.Key));
+            return (some.Sum(each => each.Value.Entries), some.Sum(each => each.Value.Bytes));
+        }
+    }
+
+    /// <summary>Logs regularly how much was brought, until the timer is disposed.</summary>
+    public ITimer LogProgress(NodeContext node) => node.TimeProvider.CreateTimer(
+        _ =>
+        {
+            (long entries, long bytes) = CountOf(SlotSet.All);
+            NodeLog.StillBringing(node.Logger, entries, bytes >> 20);
+        },
+        state: null,
+        LogInterval,
+        LogInterval);
 
     /// <summary>The slots that this node holds and others are to have, by their next holders.</summary>
     /// <param name="view">What this node holds, and who shall own it.</param>
     /// <param name="isLeaving">Whether all of it goes: what is this node's own, to the next member in its order.
     /// </param>
-    public static Dictionary<MemberLink, SlotSet> Due(ClusterView view, bool isLeaving)
+    public static Dictionary<MemberLink, SlotSet> Due(ClusterView view, bool isLeaving) =>
+        ByNextHolder(view, isLeaving ? view.Mine : view.Mine - view.Owned, isLeaving);
+
+    /// <summary>Groups slots by their next holders, and omits those that have none.</summary>
+    public static Dictionary<MemberLink, SlotSet> ByNextHolder(ClusterView view, SlotSet left, bool isLeaving)
     {
         Dictionary<MemberLink, SlotSet> due = [];
-        SlotSet mine = isLeaving ? view.Mine : view.Mine - view.Owned;
-        foreach (IGrouping<MemberLink?, int> slots in mine.Slots().GroupBy(slot => HeirOf(view, slot, isLeaving)))
+        while (!left.IsEmpty)
         {
-            if (slots.Key is { } heir) due[heir] = SlotSet.Of(slots);
+            // A link may go down at any time, so that a member comes twice.
+            MemberLink? next = NextHolderOf(view, left.Slots().First(), isLeaving);
+            SlotSet slots = left.Where(slot => NextHolderOf(view, slot, isLeaving) == next);
+            if (next is not null && !slots.IsEmpty) due[next] = due.GetValueOrDefault(next, SlotSet.Empty) | slots;
+            left -= slots;
         }
 
         return due;
@@ -45,7 +88,7 @@ internal sealed class SlotMoves
 
     /// <summary>The next holder of a slot of this node: the first member in its order that can take it. Null if that
     /// is this node, or there is none.</summary>
-    public static MemberLink? HeirOf(ClusterView view, int slot, bool isLeaving)
+    public static MemberLink? NextHolderOf(ClusterView view, int slot, bool isLeaving)
     {
         for (int rank = 0; rank < view.Members.Length; rank++)
         {

@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
@@ -11,10 +10,12 @@ namespace Pinyon.Handoff;
 /// </summary>
 /// <param name="views">The cluster.</param>
 /// <param name="refill">Learns which members have all of a slot.</param>
+/// <param name="absences">Knows who was away for too long.</param>
 /// <param name="node">This node.</param>
 /// <param name="waitsForJoin">Whether it asks no member before <see cref="JoinAsync"/>. Until then this node's name may
 /// turn out to belong to another node, whose slots the members would take for free.</param>
-internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeContext node, bool waitsForJoin)
+internal sealed class SlotTakes(
+    ViewPublisher views, ReplicaRefill refill, Absences absences, NodeContext node, bool waitsForJoin)
     : IViewObserver
 {
     // One way for a member that joins, that returns, and that takes over from one that is gone: all others are asked.
@@ -57,44 +58,20 @@ internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeC
     private SlotSet _free = SlotSet.Empty;
 
     private volatile bool _mayAsk = !waitsForJoin;
-    private volatile bool _isLeaving;
 
-    /// <summary>Another number each time that the node starts.</summary>
-    public ulong Process { get; } = node.Clock.Next();
+    /// <inheritdoc cref="NodeContext.Instance"/>
+    public ulong Instance { get; } = node.Instance;
+
+    /// <summary>Whether it has begun to ask the members.</summary>
+    public bool HasBegun => _mayAsk;
 
     private bool IsStarting => waitsForJoin && !_known.Task.IsCompleted;
-
-    /// <summary>Asks for slots, or gives them.</summary>
-    /// <param name="operation">Take or give.</param>
-    /// <param name="view">Whose name goes along.</param>
-    /// <param name="node">This node.</param>
-    /// <param name="slots">The slots.</param>
-    /// <param name="process">With a take: which process asks. With a give: to which one the slots were brought; 0: they
-    /// are only offered.</param>
-    /// <param name="isNews">With a take: the sender is starting, and has nothing yet. With a give: it is leaving.
-    /// </param>
-    public static PeerRequest RequestOf(
-        PeerOperation operation,
-        ClusterView view,
-        NodeContext node,
-        SlotSet slots,
-        ulong process,
-        bool isNews)
-    {
-        var header = new PeerHeader(view.Ring, node.Clock.Now, Final: false, NotAfter: 0);
-        var item = new PeerItem(
-            new CacheKey(view.Self.Name), slots.ToBytes(), Flags: isNews ? 1u : 0, Expected: process);
-        return new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, [item]);
-    }
 
     /// <summary>Asks now: something may have changed.</summary>
     public void Wake()
     {
         if (_mayAsk) _loop.Wake(TakeAsync);
     }
-
-    /// <summary>From now on this node only asks who has its slots, and wants none.</summary>
-    public void Leave() => _isLeaving = true;
 
     /// <summary>Completes when it is known of every slot of this node who has it.</summary>
     public async Task JoinAsync(CancellationToken cancellationToken)
@@ -105,32 +82,32 @@ internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeC
     }
 
     /// <summary>A member offers slots to this node, or gives them when all that is in them is here.</summary>
-    /// <param name="request">Its name, whether it leaves, the slots, and to which process they were brought.</param>
-    /// <param name="isLeaving">This node takes nothing any more.</param>
-    /// <returns>What this node takes, and the number of its process; "not found" if it is leaving; "late" if the giver
-    /// has taken the slots back.</returns>
-    public async ValueTask<PeerResult> AnswerAsync(PeerRequest request, bool isLeaving)
+    /// <param name="request">A <see cref="SlotGive"/>, with the clock of its first attempt.</param>
+    /// <returns>What this node takes, and its instance; "not found" if it is leaving; "late" if the giver has taken the
+    /// slots back.</returns>
+    public async ValueTask<PeerResult> AnswerAsync(PeerRequest request)
     {
-        PeerItem item = request.Items[0];
-        ulong clock = request.Header.Clock;   // of the first attempt
+        var give = SlotGive.Of(request);
+        absences.Hear(give.Sender, give.Side);
+        ulong clock = request.Header.Clock;
         if (node.Clock.Now > request.Header.NotAfter) return new PeerResult(PeerStatus.Late, Version: clock);
-        string giver = Encoding.UTF8.GetString(item.Key.Bytes.Span);
-        bool isGiverLeaving = item.Flags != 0;
-        if (isGiverLeaving && views.Current.Find(giver) is { } link) link.IsLeaving = true;
-        if (isLeaving) return new PeerResult(PeerStatus.NotFound);
-
-        var slots = SlotSet.FromBytes(item.Value.Span);
-        ClusterView current = views.Current;
-        bool isOffer = item.Expected == 0;
+        if (give.IsLeaving && views.Current.Find(give.Sender) is { } link) link.IsLeaving = true;
+        if (node.IsLeaving) return new PeerResult(PeerStatus.NotFound);
 
         // A change that began before it was known to leave may hide what is left here of these slots. What it brings
-        // must come after that.
-        if (isOffer && isGiverLeaving) await views.ChangeAsync(view => view.States);
-        if (item.Expected == Process) await HoldAsync(giver, slots, clock);
-        SlotSet taken = item.Expected == Process || (isOffer && isGiverLeaving) ? slots
-            : isOffer ? slots.Where(current.IsNext)
+        // must come after that, and must not be merged with a spare replica, which is out of date.
+        ClusterView current = views.Current;
+        if (give is { IsOffer: true, IsLeaving: true })
+        {
+            await views.ChangeAsync(view => view.States.WithoutSpare(give.Slots));
+        }
+
+        if (give.Receiver == Instance) await HoldAsync(give.Sender, give.Slots, clock);
+        SlotSet taken = give.Receiver == Instance || give is { IsOffer: true, IsLeaving: true } ? give.Slots
+            : give.IsOffer ? give.Slots.Where(current.IsNext)
             : SlotSet.Empty;
-        return new PeerResult(PeerStatus.Found, taken.IsEmpty ? default : taken.ToBytes(), Version: Process);
+        uint side = absences.SideWithout(give.Sender);
+        return new PeerResult(PeerStatus.Found, taken.IsEmpty ? default : taken.ToBytes(), side, Version: Instance);
     }
 
     // Taken twice, slots could come back that went on in between.
@@ -214,11 +191,11 @@ internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeC
     private async Task<SlotSet> AskAsync(ClusterView view, MemberLink[] links)
     {
         if (view.Owned.IsEmpty) return view.Owned;
-        PeerRequest request = RequestOf(PeerOperation.Take, view, node, view.Owned, Process, IsStarting);
+        var take = new SlotTake(view.Owned, view.Self.Name, Instance, IsStarting);
         Member[] strangers;
         lock (_lock) strangers = [.. _left.Where(member => view.Find(member.Name) is null)];
         KeyValuePair<string, SlotSet>[] answers = await Task.WhenAll(
-            [.. links.Select(link => AskAsync(link, request)), .. strangers.Select(each => AskAsync(each, request))]);
+            [.. links.Select(link => AskAsync(link, take)), .. strangers.Select(each => AskAsync(each, take))]);
         (SlotSet held, SlotSet shared) = (SlotSet.Empty, _shared);
         foreach ((_, SlotSet slots) in answers) (held, shared) = (held | slots, shared | (held & slots));
         _shared = shared;
@@ -226,22 +203,24 @@ internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeC
         return view.States.In(SlotState.Awaited) - held;
     }
 
-    private async Task<KeyValuePair<string, SlotSet>> AskAsync(MemberLink link, PeerRequest request)
+    private async Task<KeyValuePair<string, SlotSet>> AskAsync(MemberLink link, SlotTake take)
     {
+        take = take with { Side = absences.SideWithout(link.Member.Name) };
         long began = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsEnded && Since(began) < LongestAsking)
         {
             try
             {
                 // One that leaves does not say its name: it would be given slots again.
-                if (_isLeaving) request = request with { Items = [request.Items[0] with { Key = default }] };
-                PeerReply reply = await link.AskAsync(request, AnswerTime, CancellationToken.None);
+                if (node.IsLeaving) take = take with { Sender = "" };
+                PeerReply reply = await link.AskAsync(RequestOf(take), AnswerTime, CancellationToken.None);
                 if (reply.Results[0].Status is PeerStatus.Busy && Since(began) < LongestNews)
                 {
                     await views.DelayAsync(Step);
                     continue;
                 }
 
+                absences.Hear(link.Member.Name, reply.Results[0].Flags);
                 refill.Note(link, reply.Results[0].Version);
                 return new(link.Member.Name, SlotsOf(reply));
             }
@@ -258,18 +237,21 @@ internal sealed class SlotTakes(ViewPublisher views, ReplicaRefill refill, NodeC
     private TimeSpan Since(long began) => node.TimeProvider.GetElapsedTime(began);
 
     /// <summary>Asks one that is no member any more.</summary>
-    private async Task<KeyValuePair<string, SlotSet>> AskAsync(Member stranger, PeerRequest request)
+    private async Task<KeyValuePair<string, SlotSet>> AskAsync(Member stranger, SlotTake take)
     {
         try
         {
             using IPeer peer = views.Connect(stranger);
-            return new(stranger.Name, SlotsOf(await peer.AskAsync(request, AnswerTime, CancellationToken.None)));
+            PeerReply reply = await peer.AskAsync(RequestOf(take), AnswerTime, CancellationToken.None);
+            return new(stranger.Name, SlotsOf(reply));
         }
         catch (Exception)
         {
             return new(stranger.Name, SlotSet.Empty);   // whatever it was, it cannot be asked
         }
     }
+
+    private PeerRequest RequestOf(SlotTake take) => take.ToRequest(views.Current.Ring, node.Clock.Now);
 
     private static SlotSet SlotsOf(PeerReply reply) => SlotSet.FromBytes(reply.Results[0].Value.Span);
 

@@ -13,7 +13,8 @@ namespace Pinyon.Membership;
 /// </remarks>
 public interface IMembership
 {
-    /// <summary>The newest snapshot. Called by any thread, and once before <see cref="WatchAsync"/>.</summary>
+    /// <summary>The newest snapshot. Called by any thread.</summary>
+    /// <remarks>The node reads it whenever <see cref="WatchAsync"/> yields, so update it first.</remarks>
     MembershipSnapshot Current { get; }
 
     /// <summary>Every snapshot that is newer than the last one that was yielded; some in between may be left

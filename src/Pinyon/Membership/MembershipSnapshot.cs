@@ -27,7 +27,8 @@ public sealed class MembershipSnapshot
     /// <summary>The members, sorted by name with ordinal comparison.</summary>
     public ImmutableArray<Member> Members { get; }
 
-    /// <summary>The members that own slots; null if none does.</summary>
+    /// <summary>The members that own slots, alive or suspect: that makes no difference to them. Null if none does.
+    /// </summary>
     internal MembershipSnapshot? Owners => _owners.Value;
 
     /// <summary>The members that live and own no slots: their weight is 0.</summary>
@@ -54,9 +55,10 @@ public sealed class MembershipSnapshot
 
     private MembershipSnapshot? FindOwners()
     {
-        Member[] owners = [.. Members.Where(member => member.OwnsSlots)];
-        return owners.Length == Members.Length ? this
-            : owners.Length == 0 ? null
+        Member[] owners =
+            [.. Members.Where(member => member.OwnsSlots).Select(member => member with { State = MemberState.Alive })];
+        return owners.Length == 0 ? null
+            : Members.SequenceEqual(owners) ? this
             : new MembershipSnapshot(owners);
     }
 }

@@ -7,6 +7,12 @@ internal sealed class GroupCounters
 
     public Counter Hits { get; } = new();
 
+    /// <summary>Reads that a first level answered. Each is shown as a get and a hit.</summary>
+    public Counter FirstLevelHits { get; } = new();
+
+    /// <summary>Loads that callers ran themselves. Each is shown as a load that was asked for and started.</summary>
+    public Counter FactoryCalls { get; } = new();
+
     public Counter Loads { get; } = new();
 
     public Counter LoadsDeduplicated { get; } = new();

@@ -7,10 +7,6 @@ internal sealed class NodeCounters
 
     public Counter PeerErrors { get; } = new();
 
-    /// <summary>Whether this node leaves. That it cannot reach others any more is no failure then: they may be leaving
-    /// too.</summary>
-    public bool IsLeaving { get; set; }
-
     public Counter PeerRequests { get; } = new();
 
     public Counter OtherRings { get; } = new();
@@ -22,4 +18,10 @@ internal sealed class NodeCounters
     public Counter LeaseWaits { get; } = new();
 
     public Counter MembershipFaults { get; } = new();
+
+    /// <summary>Requests for groups that this node lacks; only the log shows them.</summary>
+    public Counter MissingGroups { get; } = new();
+
+    /// <summary>The group of the last of these, shortened and escaped.</summary>
+    public string LastMissingGroup { get; set; } = "";
 }

@@ -79,6 +79,7 @@ internal sealed class NodeInstruments : IDisposable
             group => group.Store.Refused);
         LevelOf("pinyon.entries", "{entry}", "Entries stored now.", group => group.Store.Entries);
         LevelOf("pinyon.bytes", "By", "Bytes of the budget that are taken now.", group => group.Store.Bytes);
+        LevelOf("pinyon.budget", "By", "The group's share of the node's memory.", group => group.BudgetBytes);
     }
 
     private void AddCopiesAndReplicas()

@@ -14,7 +14,7 @@ internal static partial class NodeLog
     [LoggerMessage(2, LogLevel.Information, "Member {Member} at {Address} answers.")]
     public static partial void LinkOpened(ILogger logger, string member, string address);
 
-    [LoggerMessage(3, LogLevel.Warning, "Member {Member} at {Address} cannot be reached: {Reason}")]
+    [LoggerMessage(3, LogLevel.Warning, "Member {Member} at {Address} {Reason}. The next member answers in its place.")]
     public static partial void LinkDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(4, LogLevel.Warning, "The source of members failed; the members stay as they are.")]
@@ -48,7 +48,7 @@ internal static partial class NodeLog
     public static partial void SlotsLeaving(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "{Member} has {Slots} slots of this node now, with {Entries:N0} entries, {MegaBytes:N0} MB.")]
+        "{Member} has {Slots} slots of this node now: {Entries:N0} entries, {MegaBytes:N0} MB.")]
     public static partial void SlotsGiven(ILogger logger, int slots, string member, long entries, long megaBytes);
 
     [LoggerMessage(20, LogLevel.Information,
@@ -60,6 +60,19 @@ internal static partial class NodeLog
         "The time to hand over has ended: {Slots} slots stay, and {Missing:N0} of their {Entries:N0} entries were not "
         + "brought to other members.")]
     public static partial void HandoffCutShort(ILogger logger, int slots, long missing, long entries);
+
+    [LoggerMessage(22, LogLevel.Warning,
+        "{Member} went on without this node for more than ten minutes. This node drops its entries that are older "
+        + "than that, since they may have been removed.")]
+    public static partial void WasAway(ILogger logger, string member);
+
+    [LoggerMessage(23, LogLevel.Information, "Still bringing slots: {Entries:N0} entries, {MegaBytes:N0} MB so far.")]
+    public static partial void StillBringing(ILogger logger, long entries, long megaBytes);
+
+    [LoggerMessage(24, LogLevel.Warning,
+        "Refused {Count} requests for groups that this node lacks, the last one for '{Group}'. Give the same groups "
+        + "(--groups) to every member that owns keys.")]
+    public static partial void GroupMissing(ILogger logger, long count, string group);
 
     [LoggerMessage(15, LogLevel.Error, "A part of this node failed to follow a change of the members.")]
     public static partial void ChangeFailed(ILogger logger, Exception fault);

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Pinyon.Observation;
 
 /// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count.</summary>
-internal sealed class NodeWatch(ILogger logger)
+internal sealed class NodeWatch(ILogger logger, NodeCounters counters)
 {
     private readonly MinuteLog _peerErrors = new(count => NodeLog.PeerErrors(logger, count));
     private readonly MinuteLog _late = new(count => NodeLog.Late(logger, count));
@@ -11,6 +11,7 @@ internal sealed class NodeWatch(ILogger logger)
     private readonly MinuteLog _clocksAhead = new(_ => NodeLog.ClockAhead(logger));
     private readonly MinuteLog _refused = new(count => NodeLog.NoRoom(logger, count));
     private readonly MinuteLog _disagreements = new(_ => NodeLog.OtherRings(logger));
+    private readonly MinuteLog _groups = new(count => NodeLog.GroupMissing(logger, count, counters.LastMissingGroup));
     private readonly Disagreement _rings = new();
     private long _otherRings;
     private long _disagreed;
@@ -34,5 +35,6 @@ internal sealed class NodeWatch(ILogger logger)
         _leasesLost.Look(node.LeasesLost, now);
         _clocksAhead.Look(node.ClocksAhead, now);
         _refused.Look(node.Messages.Refused, now);
+        _groups.Look(counters.MissingGroups.Value, now);
     }
 }

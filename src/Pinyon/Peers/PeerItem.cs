@@ -13,7 +13,9 @@ namespace Pinyon.Peers;
 /// <param name="When">
 /// What must hold of the entry in place; never <see cref="Condition.IfNewer"/>, which is the owner's business.
 /// </param>
-/// <param name="Expected">The version that <see cref="Condition.IfVersion"/> asks for.</param>
+/// <param name="Expected">
+/// The version that <see cref="Condition.IfVersion"/> asks for, or that the sender of a get has already.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(
     CacheKey Key,
@@ -69,6 +71,7 @@ internal readonly record struct PeerItem(
     /// <summary>Bytes of its value.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 
-    /// <summary>The writer says that the key will be read more than most.</summary>
+    /// <summary>The key will be read more than most. With a get: the sender wants a copy for its first level.
+    /// </summary>
     public bool IsHot { get; init; }
 }

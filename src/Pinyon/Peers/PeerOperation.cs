@@ -54,15 +54,42 @@ internal enum PeerOperation : byte
     Scan,
 
     /// <summary>
-    /// A member asks for the slots that it shall own, and learns which of them the receiver has (R7). One item: the
-    /// sender's name is the key, a bit for each slot the value, and <see cref="PeerItem.Expected"/> says which process
-    /// asks.
+    /// A member asks for the slots that it shall own, and learns which of them the receiver has (R7). One item,
+    /// which <c>SlotTake</c> describes.
     /// </summary>
     Take,
 
     /// <summary>
-    /// The sender offers slots to the receiver, or gives them when it has all that is in them (R7). One item, the same;
-    /// a flag says that the sender is leaving. A receiver that is leaving too takes nothing, and answers "not found".
+    /// The sender offers slots to the receiver, or gives them when it has all that is in them (R7). One item,
+    /// which <c>SlotGive</c> describes. A receiver that is leaving takes nothing, and answers "not found".
     /// </summary>
     Give,
+
+    /// <summary>
+    /// Hands a message to the subscribers of a channel; sent to every member, and the group does not matter. One item:
+    /// its key is the channel, its value the message.
+    /// </summary>
+    Publish,
+
+    /// <summary>
+    /// Asks for the right to load a key, and waits for it as long as the header allows. One item, which expects the
+    /// version that is of no use to the sender. "Found": there is another one now; "not found": ask again.
+    /// </summary>
+    Claim,
+
+    /// <summary>
+    /// The sender still loads. One item, which expects its ticket. "Found": it has overstayed, and may still deliver;
+    /// "not found": the right has ended.
+    /// </summary>
+    Extend,
+
+    /// <summary>
+    /// The sender will deliver nothing. One item with its tags, which expects its ticket. "Found": nothing has
+    /// overtaken the load.
+    /// </summary>
+    Release,
+
+    /// <summary>Keeps what the sender has loaded, unless its right has ended. One item, which expects its ticket.
+    /// </summary>
+    Deliver,
 }

@@ -9,7 +9,11 @@ internal static class PeerOperations
 {
     private static readonly Traits[] Table = TableOf(
         (PeerOperation.Get, Traits.Reads | Traits.ForOwner | Traits.HasLongReplies),
-        (PeerOperation.Load, Traits.Reads | Traits.ForOwner | Traits.HasLongReplies),
+        (PeerOperation.Load, Traits.Reads | Traits.ForOwner | Traits.HasLongReplies | Traits.WaitsForLoads),
+        (PeerOperation.Claim, Traits.ForOwner | Traits.WaitsForLoads),
+        (PeerOperation.Extend, Traits.ForOwner | Traits.Urgent),
+        (PeerOperation.Release, Traits.ForOwner | Traits.Urgent),
+        (PeerOperation.Deliver, Traits.Writes | Traits.ForOwner),
         (PeerOperation.Set, Traits.Writes | Traits.ForOwner),
         (PeerOperation.Delete, Traits.Writes | Traits.ForOwner),
         (PeerOperation.Clear, Traits.Writes | Traits.ForEveryMember),
@@ -22,12 +26,17 @@ internal static class PeerOperations
         (PeerOperation.Touch, Traits.Reads | Traits.ForOwner),
         (PeerOperation.Scan, Traits.HasLongReplies),
         (PeerOperation.Take, Traits.Urgent),
-        (PeerOperation.Give, Traits.Urgent));
+        (PeerOperation.Give, Traits.Urgent),
+        (PeerOperation.Publish, Traits.ForEveryMember));
 
     // What the receiver may answer to an item of each. Busy and NotSent come with replies that carry values.
     private static readonly int[] Answers = AnswersOf(
-        (PeerOperation.Get, Of(Found, NotFound, NotSent, Busy)),
+        (PeerOperation.Get, Of(Found, Unchanged, NotFound, NotSent, Busy)),
         (PeerOperation.Load, Of(Found, NotFound, LoadFailed, NotSent, Busy, TimedOut)),
+        (PeerOperation.Claim, Of(Granted, Found, NotFound, Busy)),
+        (PeerOperation.Extend, Of(Granted, Found, NotFound)),
+        (PeerOperation.Release, Of(Found, NotFound)),
+        (PeerOperation.Deliver, Of(Stored, NotFound, TooLarge, Late, Busy, Refused)),
         (PeerOperation.Set, Of(Stored, ConditionFailed, TooLarge, Late, Busy, Refused)),
         (PeerOperation.Delete, Of(Found, NotFound, ConditionFailed, Late, Refused)),
         (PeerOperation.Clear, Of(Stored, Late)),
@@ -41,7 +50,8 @@ internal static class PeerOperations
         (PeerOperation.Touch, Of(Found, NotFound)),
         (PeerOperation.Scan, Of(Found, Busy)),
         (PeerOperation.Take, Of(Found)),
-        (PeerOperation.Give, Of(Found, NotFound)));
+        (PeerOperation.Give, Of(Found, NotFound)),
+        (PeerOperation.Publish, Of(Found, NotFound, TooLarge, Busy)));
 
     /// <inheritdoc cref="Traits.Reads"/>
     public static bool IsRead(this PeerOperation operation) => operation.Is(Traits.Reads);
@@ -65,6 +75,13 @@ internal static class PeerOperations
     /// <inheritdoc cref="Traits.Urgent"/>
     public static bool IsUrgent(this PeerOperation operation) => operation.Is(Traits.Urgent);
 
+    /// <inheritdoc cref="Traits.WaitsForLoads"/>
+    public static bool WaitsForLoads(this PeerOperation operation) => operation.Is(Traits.WaitsForLoads);
+
+    /// <summary>Whether it asks for the right to load, keeps it or gives it back.</summary>
+    public static bool IsOfRight(this PeerOperation operation) =>
+        operation is PeerOperation.Claim or PeerOperation.Extend or PeerOperation.Release;
+
     /// <summary>Whether what a write does depends on the entry in place.</summary>
     public static bool DependsOnEntry(this PeerOperation operation, in PeerItem item) =>
         operation is PeerOperation.Update || (item.When is not Condition.Always && operation.IsWrite());
@@ -84,6 +101,7 @@ internal static class PeerOperations
         ConditionFailed => operation.CanAnswer(status) && HasCondition(operation, item),
         NotFound => operation.CanAnswer(status) && item.Update is null or { NeedsEntry: true },
         Stored => operation.CanAnswer(status) && item.Update is null or { NeedsEntry: false },
+        Unchanged => operation.CanAnswer(status) && item.Expected != 0,
         _ => operation.CanAnswer(status),
     };
 
@@ -147,5 +165,8 @@ internal static class PeerOperations
 
         /// <summary>Its request takes nothing of the message budget, because it frees some by completing.</summary>
         Urgent = 1 << 5,
+
+        /// <summary>It waits for an origin as long as its header allows, and its sender may cancel that.</summary>
+        WaitsForLoads = 1 << 6,
     }
 }

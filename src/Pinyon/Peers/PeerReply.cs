@@ -3,7 +3,7 @@ using Pinyon.Peers.Budget;
 namespace Pinyon.Peers;
 
 /// <summary>A member's answer to one request: its own ring and clock, and a result for each item, in order.</summary>
-/// <param name="Ring">Fingerprint of the receiver's slot table (R1).</param>
+/// <param name="Ring">Fingerprint of the receiver's slot table (R1); 0 = it has not joined yet (R6).</param>
 /// <param name="Clock">The receiver's hybrid logical clock (R2).</param>
 /// <param name="Results">As many as the request had items.</param>
 /// <param name="Lease">The number of the lease that copies in the results belong to; 0 = there is none (R4).</param>
@@ -25,6 +25,10 @@ internal sealed record PeerReply(
     /// have more loads to run, so replies can be sent together.
     /// </summary>
     public TaskScheduler? Threads { get; init; }
+
+    /// <summary>Whether the receiver has asked the other members for its slots; before, it cannot answer for any.
+    /// </summary>
+    public bool HasJoined => Ring != 0;
 
     /// <summary>Whether its first value is read in pieces.</summary>
     public bool IsStreamed => Results.Count > 0 && Results[0].Stream is not null;

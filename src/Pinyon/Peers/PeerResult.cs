@@ -31,6 +31,9 @@ internal readonly record struct PeerResult(
     /// <summary>Answers <see cref="PeerOperation.Explain"/>: the key is among the hottest of its owner.</summary>
     public bool IsHot { get; init; }
 
+    /// <summary>A clear has left the entry only for the fail-safe of first levels.</summary>
+    public bool IsExpired { get; init; }
+
     /// <summary>
     /// Milliseconds, from the sending of the request on, that a copy may be kept under the lease; 0 = none (R4).
     /// </summary>

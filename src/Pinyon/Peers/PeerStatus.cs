@@ -62,4 +62,10 @@ internal enum PeerStatus : byte
     /// or the write depends on the entry, which it may not have. Nothing changed (R6).
     /// </summary>
     Refused,
+
+    /// <summary>The entry has the version and the flags that a get expects, so its value is not sent.</summary>
+    Unchanged,
+
+    /// <summary>The sender may load the key. The version is its ticket; the flags are <c>RightMarks</c>.</summary>
+    Granted,
 }

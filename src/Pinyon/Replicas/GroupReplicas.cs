@@ -71,9 +71,15 @@ internal sealed class GroupReplicas(
     /// </param>
     public async ValueTask SendAsync(PeerRequest request, PeerResult[] results)
     {
+        if (request.Operation is PeerOperation.Deliver && results[0] is { Status: PeerStatus.Stored } delivered)
+        {
+            Begin([new Flight(request.Items[0].Key, delivered.Version) { IsKept = true }]);
+        }
+
         List<ReplicaWrite> open = Applied(request, results);
         foreach (ReplicaWrite write in open) BringAlong(write);
         if (Count == 0 && request.Header.StandIn == 0) return;
+        if (!options.WaitsForReplicas) open.RemoveAll(TrySendLater);
         var until = Deadline.After(patience, node.TimeProvider);
         var agreement = Deadline.After(patience < AgreementTime ? patience : AgreementTime, node.TimeProvider);
         while (open.Count > 0)
@@ -141,9 +147,19 @@ internal sealed class GroupReplicas(
     /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
     public void Dispose() => Calls.Dispose();
 
+    // Writers still wait while a replica is far behind, so that it misses nothing, and while slots move, which ends
+    // only when nothing is on its way.
+    private bool TrySendLater(ReplicaWrite write)
+    {
+        List<MemberLink> replicas = views.Current.OthersOf(write.Key.Slot, Count);
+        if (write.IsInstead || moves.All is not null || replicas.Exists(each => each.Missed.IsLong)) return false;
+        foreach (MemberLink replica in replicas) replica.Missed.Add(Calls, [write]);
+        return true;
+    }
+
     // What is written while a slot moves goes to its next holder too (SlotGives).
     private void BringAlong(in ReplicaWrite write) =>
-        moves.HeirOf(write.Key.Slot)?.Missed.Add(Calls, [write]);
+        moves.NextHolderOf(write.Key.Slot)?.Missed.Add(Calls, [write]);
 
     private List<ReplicaWrite> Applied(PeerRequest request, PeerResult[] results)
     {
@@ -173,9 +189,7 @@ internal sealed class GroupReplicas(
         var builder = new BatchBuilder<MemberLink>([.. writes.Select(write => items[write.Place])]);
         for (int i = 0; i < writes.Count; i++)
         {
-            // One that stands in keeps the owner's place among the replicas, so that it learns what it has missed.
-            int others = !writes[i].IsInstead ? Count : Math.Max(1, Count);
-            foreach (MemberLink replica in view.OthersOf(writes[i].Key.Slot, others)) builder.Add(replica, i);
+            foreach (MemberLink replica in Calls.KeepersOf(view, writes[i])) builder.Add(replica, i);
         }
 
         List<Batch<MemberLink>> batches = builder.Build();

@@ -34,6 +34,9 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
     /// <summary>No caller waits.</summary>
     public bool IsLate { get; init; }
 
+    /// <summary>The bytes of the keys and values that were sent so far.</summary>
+    public long Sent { get; private set; }
+
     /// <summary>When the replica has to have answered.</summary>
     public Deadline Until { get; set; }
 
@@ -107,6 +110,7 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         ulong now = node.Clock.Now;
         _notAfter = HybridClock.Add(Math.Max(now, _clock), TombstoneLife);
         var header = new PeerHeader(views.Current.Ring, now, Final: false, _notAfter);
+        for (int i = 0; i < items.Count; i++) Sent += items[i].Key.Bytes.Length + items[i].Length;
         var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
         return replica.AskAsync(request, until.Remaining, cancellationToken);
     }

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Handoff;
 using Pinyon.Observation;
 using Pinyon.Peers;
@@ -43,10 +44,20 @@ internal sealed class ReplicaCalls(
     public static bool IsMissed(PeerResult? result) =>
         result is null or { Status: PeerStatus.Moved or PeerStatus.Busy };
 
+    /// <summary>The other members that are to have a write. A stand-in owes it to the owner, and while that is down to
+    /// every replica: the owner may never return.</summary>
+    public List<MemberLink> KeepersOf(ClusterView view, in ReplicaWrite write)
+    {
+        int slot = write.Key.Slot;
+        bool isBehindAll = write.IsInstead && view.LinksBefore(slot).Count() > Replicas
+            && (Replicas == 0 || view.LinkToOwner(slot) is { State: LinkState.Down });
+        return view.OthersOf(slot, isBehindAll ? Replicas + 1 : Replicas);
+    }
+
     /// <summary>Sends a replica what a caller waits for.</summary>
     /// <returns>A result for each; null for one that was not answered in time.</returns>
     public Task<PeerResult?[]> AskAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes, Deadline until) =>
-        AskAsync(replica, writes, isLate: false, until.Remaining, CancellationToken.None);
+        AskAsync(replica, writes, isLate: false, until.Remaining, pace: null, CancellationToken.None);
 
     /// <summary>Remembers what a replica has not taken, and sends it again until it has.</summary>
     public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
@@ -64,6 +75,10 @@ internal sealed class ReplicaCalls(
     public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime);
 
+    /// <summary>The same for a pass over whole slots, which keeps to the node's rate.</summary>
+    public Task<IReadOnlyList<ReplicaWrite>> BringAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
+        CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
+
     /// <inheritdoc/>
     public void Skip(int count) => Skipped.Add(count);
 
@@ -71,12 +86,12 @@ internal sealed class ReplicaCalls(
     public void Dispose() => _ended.Cancel();
 
     private async Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
-        MemberLink replica, IReadOnlyList<ReplicaWrite> writes, TimeSpan timeout)
+        MemberLink replica, IReadOnlyList<ReplicaWrite> writes, TimeSpan timeout, Pace? pace = null)
     {
         ReplicaWrite[] sent = [.. writes.Where(write => IsFor(replica, write))];
         try
         {
-            PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, _ended.Token);
+            PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, pace, _ended.Token);
             return [.. sent.Where((_, i) => IsMissed(results[i]))];
         }
         catch (Exception fault) when (fault is OperationCanceledException or ObjectDisposedException)
@@ -91,9 +106,9 @@ internal sealed class ReplicaCalls(
     {
         ClusterView view = views.Current;
         int slot = write.Key.Slot;
-        if (moves.HeirOf(slot) == replica) return true;
+        if (moves.NextHolderOf(slot) == replica || (Replicas > 0 && view.States.Spare.Contains(slot))) return true;
         return (write.IsInstead || view.Keeps(slot, options.Replicas))
-            && (view.LinkToOwner(slot) == replica || view.OthersOf(slot, options.Replicas).Contains(replica));
+            && (view.LinkToOwner(slot) == replica || KeepersOf(view, write).Contains(replica));
     }
 
     /// <summary>Asks a replica to take entries, in calls of a few megabytes, and counts what it took.</summary>
@@ -103,6 +118,7 @@ internal sealed class ReplicaCalls(
         IReadOnlyList<ReplicaWrite> writes,
         bool isLate,
         TimeSpan timeout,
+        Pace? pace,
         CancellationToken cancellationToken)
     {
         var results = new PeerResult?[writes.Count];
@@ -117,6 +133,7 @@ internal sealed class ReplicaCalls(
             for (int next = 0; next < writes.Count;)
             {
                 if (isLate) call.Until = Deadline.After(timeout, node.TimeProvider);
+                long sent = call.Sent;
                 List<PeerItem> items = ReadFrom(writes, next);
                 if (items.Count > 0)
                 {
@@ -128,6 +145,8 @@ internal sealed class ReplicaCalls(
                     results[next] = await call.AskAsync(writes[next], entries, cancellationToken);
                     next++;
                 }
+
+                if (pace is not null) await pace.PayAsync(call.Sent - sent, cancellationToken);
             }
         }
         catch (PeerException)
@@ -150,7 +169,8 @@ internal sealed class ReplicaCalls(
         {
             int slot = writes[i].Key.Slot;
             if (writes[i].IsInstead && !IsMissed(results[i]) && view.LinkToOwner(slot) == owner
-                && !view.Keeps(slot, options.Replicas))
+                && results[i] is not { Flags: ReplicaIntake.SlotAwaited }
+                && !view.Keeps(slot, options.Replicas) && !view.IsBroughtBack(slot))
             {
                 entries.Forget(writes[i]);
             }

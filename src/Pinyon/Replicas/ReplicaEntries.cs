@@ -128,10 +128,12 @@ internal sealed class ReplicaEntries(
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
+    // An entry that is dropped or evicted before it is sent goes as a removal. That must remove what is older at the
+    // member, and not the same entry, which may have arrived by another way.
     private static PeerItem NothingOf(in ReplicaWrite write) =>
         new(write.Key, TimeToLive: write.IsRemoval ? EntryTimes.TombstoneLife : 0)
         {
-            State = new PeerState(write.Version) { IsRemoved = true },
+            State = new PeerState(write.IsRemoval ? write.Version : write.Version - 1) { IsRemoved = true },
         };
 
     // What was cleared does not.

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Peers;
 using Pinyon.Store;
@@ -20,6 +21,10 @@ internal sealed class ReplicaIntake(
     //   nor stands in for, and that no member that leaves
     //   may bring it
     //   a slot with leftovers of an earlier time           until they are swept: their floor would hide what comes
+
+    /// <summary>In the flags of a result: this node does not answer for the slot yet. So a stand-in may have to, and
+    /// keeps what it has sent.</summary>
+    public const uint SlotAwaited = 1;
 
     /// <returns>Stored, or what is here wins; late; moved, or busy: it may come again.</returns>
     /// <param name="request">What it came with.</param>
@@ -45,6 +50,7 @@ internal sealed class ReplicaIntake(
         // first would issue what it has above it (R2), so it has to ask again.
         bool isInstead = result.Status is PeerStatus.ConditionFailed && !view.IsMine(slot)
             && view.LinkToOwner(slot) is { } owner && result.Version <= owner.LastInstead;
-        return isInstead ? new PeerResult(PeerStatus.Busy) : result;
+        if (isInstead) return new PeerResult(PeerStatus.Busy);
+        return view.States[slot] is SlotState.Awaited ? result with { Flags = SlotAwaited } : result;
     }
 }

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Entries;
 using Pinyon.Handoff;
 using Pinyon.Routing;
 using Pinyon.Store;
@@ -7,9 +8,10 @@ namespace Pinyon.Replicas;
 
 /// <summary>Brings all entries of some slots to their next holders, in one pass over a group's store.</summary>
 /// <param name="store">The group's entries.</param>
+/// <param name="floors">What does not count any more.</param>
 /// <param name="calls">How they are sent.</param>
 /// <param name="node">This node.</param>
-internal sealed class SlotPass(EntryStore store, ReplicaCalls calls, NodeContext node) : ISlotSource
+internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCalls calls, NodeContext node) : ISlotSource
 {
     // Keys are collected for each member and sent in calls of some hundred, each with what the entry is at that moment.
     // One call is under way to each member, while the next keys are collected. More at once would be hardly faster, and
@@ -28,7 +30,9 @@ internal sealed class SlotPass(EntryStore store, ReplicaCalls calls, NodeContext
 
     public int Replicas => calls.Replicas;
 
-    public bool IsEmpty => store.Statistics.Entries == 0;
+    public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 };
+
+    public void DropUpTo(ulong version) => floors.RaiseSlots(SlotSet.All, version);
 
     public long CountOf(SlotSet slots)
     {
@@ -48,19 +52,20 @@ internal sealed class SlotPass(EntryStore store, ReplicaCalls calls, NodeContext
         do
         {
             position = store.Scan(position, KeysPerStep, node.Time.Now, ref found, ref found);
-            foreach ((MemberLink link, List<ReplicaWrite> writes) in found.Writes)
+            foreach (SlotMove move in moves.All)
             {
+                List<ReplicaWrite> writes = found.Writes[move.To];
                 if (writes.Count < KeysPerCall && position != 0) continue;
                 foreach (ReplicaWrite[] part in writes.Chunk(KeysPerCall))
                 {
-                    await underWay[link];
-                    underWay[link] = BringAsync(link, part);
+                    await underWay[move.To];
+                    underWay[move.To] = BringAsync(move, part);
                 }
 
                 writes.Clear();
             }
         }
-        while (position != 0);
+        while (position != 0 && moves.All.Any(move => move.IsWhole));
 
         await Task.WhenAll(underWay.Values);
     }
@@ -75,17 +80,18 @@ internal sealed class SlotPass(EntryStore store, ReplicaCalls calls, NodeContext
         }
     }
 
-    private async Task BringAsync(MemberLink link, ReplicaWrite[] all)
+    private async Task BringAsync(SlotMove move, ReplicaWrite[] all)
     {
         IReadOnlyList<ReplicaWrite> writes = all;
-        for (int i = 0; i < MostTries && link.CanTake; i++)
+        for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
-            writes = await calls.CatchUpAsync(link, writes);
+            writes = await calls.BringAsync(move.To, writes);
             if (writes.Count == 0) return;
             await Task.Delay(RetryAfter, node.TimeProvider);
         }
 
-        link.Missed.Add(calls, writes);
+        move.IsDeferred = true;
+        move.To.Missed.Add(calls, writes);
     }
 
     /// <summary>Wants no entry, and counts them.</summary>
@@ -111,19 +117,19 @@ internal sealed class SlotPass(EntryStore store, ReplicaCalls calls, NodeContext
             moves.All.ToDictionary(move => move.To, _ => new List<ReplicaWrite>());
 
         public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
-            moves.HeirOf(KeySlot.Of(key)) is null ? 0u : 1u;
+            moves.NextHolderOf(KeySlot.Of(key)) is null ? 0u : 1u;
 
         public void Visit(scoped in ScannedEntry entry)
         {
             var write = new ReplicaWrite(
                 new CacheKey(entry.Key.ToArray()), entry.Info.Version, IsRemoval: entry.Info.IsTombstone);
-            moves[write.Key.Slot]!.Count(entry.Key.Length + entry.Info.Length);
+            if (!write.IsRemoval) moves.Count(write.Key.Slot, entry.Key.Length + entry.Info.Length);
             Add(write);
         }
 
         public void Add(in ReplicaWrite write)
         {
-            if (moves.HeirOf(write.Key.Slot) is { } heir) Writes[heir].Add(write);
+            if (moves.NextHolderOf(write.Key.Slot) is { } next) Writes[next].Add(write);
         }
     }
 }

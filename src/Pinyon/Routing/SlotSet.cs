@@ -13,7 +13,9 @@ internal sealed class SlotSet
     private SlotSet(ulong[] bits)
     {
         _bits = bits;
-        foreach (ulong word in bits) Count += BitOperations.PopCount(word);
+        int count = 0;
+        foreach (ulong word in bits) count += BitOperations.PopCount(word);
+        Count = count;
     }
 
     public static SlotSet Empty { get; } = new(new ulong[Words]);
@@ -28,9 +30,7 @@ internal sealed class SlotSet
     public static SlotSet operator &(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return Empty;
-        var bits = new ulong[Words];
-        for (int i = 0; i < Words; i++) bits[i] = left._bits[i] & right._bits[i];
-        return new SlotSet(bits);
+        return left.Masked(right, flip: 0);
     }
 
     /// <summary>The slots that are in one of them, or in both.</summary>
@@ -47,9 +47,7 @@ internal sealed class SlotSet
     public static SlotSet operator -(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return left;
-        var bits = new ulong[Words];
-        for (int i = 0; i < Words; i++) bits[i] = left._bits[i] & ~right._bits[i];
-        return new SlotSet(bits);
+        return left.Masked(right, flip: ulong.MaxValue);
     }
 
     /// <summary>These slots.</summary>
@@ -89,12 +87,37 @@ internal sealed class SlotSet
     /// <summary>The slots in the set, in ascending order.</summary>
     public IEnumerable<int> Slots()
     {
-        for (int word = 0; word < Words; word++)
+        foreach (int slot in this) yield return slot;
+    }
+
+    public Enumerator GetEnumerator() => new(_bits);
+
+    // Most results are nothing, or the same set: these allocate nothing, so an idle node makes no garbage of them.
+    private SlotSet Masked(SlotSet mask, ulong flip)
+    {
+        Span<ulong> bits = stackalloc ulong[Words];
+        for (int i = 0; i < Words; i += Vector<ulong>.Count)
         {
-            for (ulong left = _bits[word]; left != 0; left &= left - 1)
-            {
-                yield return (word << 6) + BitOperations.TrailingZeroCount(left);
-            }
+            Vector<ulong> wanted = new Vector<ulong>(mask._bits, i) ^ new Vector<ulong>(flip);
+            (new Vector<ulong>(_bits, i) & wanted).CopyTo(bits[i..]);
+        }
+
+        return !bits.ContainsAnyExcept(0UL) ? Empty : bits.SequenceEqual(_bits) ? this : new SlotSet(bits.ToArray());
+    }
+
+    /// <summary>Goes through the slots in ascending order.</summary>
+    public struct Enumerator(ulong[] bits)
+    {
+        private int _word = -1;
+        private ulong _left;
+
+        public readonly int Current => (_word << 6) + BitOperations.TrailingZeroCount(_left);
+
+        public bool MoveNext()
+        {
+            _left &= _left - 1;
+            while (_left == 0 && _word < Words - 1) _left = bits[++_word];
+            return _left != 0;
         }
     }
 }

@@ -142,7 +142,7 @@ internal sealed class SlotTable
         ushort[] found = Rank(rank);
         ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
         _first._ring.Deal(before, owners.AsSpan(0, KeySlot.Count));
-        foreach (int other in At(before[0], rank: 0).Slots())
+        foreach (int other in At(before[0], rank: 0))
         {
             if (StartsWith(other, before))
             {

@@ -13,6 +13,9 @@ internal sealed class HybridClock
     // hybrid clock stands still until the wall clock has caught up; ours keeps running, because not-after limits (R5)
     // are read on it and a clock that stands still would let late writes in.)
     //
+    // The lead is kept in ticks. Rounded to milliseconds, each member would add its own turn of the millisecond to the
+    // others', and the clock of n busy members would run n times as fast as time.
+    //
     // After Kulkarni, Demirbas et al., "Logical Physical Clocks" (2014).
 
     private const int CounterBits = 16;
@@ -38,8 +41,9 @@ internal sealed class HybridClock
     public HybridClock(TimeProvider time)
     {
         _time = time;
+        DateTimeOffset now = time.GetUtcNow();
         _start = time.GetTimestamp();
-        _lead = WallMilliseconds;
+        _lead = (ulong)(now - DateTimeOffset.UnixEpoch).Ticks;
     }
 
     /// <summary>How often a clock more than a minute ahead of this machine's wall clock was seen.</summary>
@@ -48,9 +52,9 @@ internal sealed class HybridClock
     /// <summary>The present reading; nothing is issued.</summary>
     public ulong Now => Math.Max(Volatile.Read(ref _last), Physical);
 
-    private ulong Physical => (ElapsedMilliseconds + Volatile.Read(ref _lead)) << CounterBits;
+    private ulong Physical => ((ElapsedTicks + Volatile.Read(ref _lead)) / TimeSpan.TicksPerMillisecond) << CounterBits;
 
-    private ulong ElapsedMilliseconds => (ulong)_time.GetElapsedTime(_start).TotalMilliseconds;
+    private ulong ElapsedTicks => (ulong)_time.GetElapsedTime(_start).Ticks;
 
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -115,10 +119,9 @@ internal sealed class HybridClock
     /// </remarks>
     public void Observe(ulong seen)
     {
-        if (seen <= Now)
-        {
-            return;
-        }
+        ulong now = Now;
+        if (seen == now) Atomic.Raise(ref _last, seen);   // otherwise it could be the next version here too
+        if (seen <= now) return;
 
         if (seen >> CounterBits > WallMilliseconds + TooFarAhead)
         {
@@ -132,5 +135,6 @@ internal sealed class HybridClock
         Lead(followed);
     }
 
-    private void Lead(ulong seen) => Atomic.Raise(ref _lead, (seen >> CounterBits) - ElapsedMilliseconds);
+    private void Lead(ulong seen) =>
+        Atomic.Raise(ref _lead, ((seen >> CounterBits) * TimeSpan.TicksPerMillisecond) - ElapsedTicks);
 }

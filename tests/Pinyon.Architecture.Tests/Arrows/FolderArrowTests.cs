@@ -42,6 +42,7 @@ public sealed class FolderArrowTests
 
         // The server: a front end knows the keyspace, and none knows another or what stands behind the keyspace.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Resp", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Admin",
             ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", .. BehindKeyspace],
@@ -55,19 +56,19 @@ public sealed class FolderArrowTests
     // The pages for operators are HTTP too: they know how requests are read and answered, and none of the dialects.
     private static string[] HttpVocabulary =>
     [
-        "Pinyon.Server.Http.IHttpApi", "Pinyon.Server.Http.GroupKeyPath", "Pinyon.Server.Http.Replies",
-        "Pinyon.Server.Http.RequestFault",
+        "Pinyon.Server.Http.Requests.GroupKeyPath", "Pinyon.Server.Http.Answers.Replies",
+        "Pinyon.Server.Http.Requests.RequestFault",
     ];
 
     private static string[] BehindKeyspace => ["Pinyon.Group", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
 
     [Fact]
     public void Product_EveryFolder_KnowsOnlyWhatItMay() =>
-        FaultsIn([.. ProductCode.Projects.Values.SelectMany(UsageReader.Read)]).ShouldBeNone();
+        FaultsIn([.. ProductUsages.InSource]).ShouldBeNone();
 
     [Fact]
     public void UsageReader_Product_SeesPeersUseMembership() =>
-        UsageReader.Read(ProductCode.Projects["Pinyon"])
+        ProductUsages.InSource
             .ShouldContain(usage => usage.From == "Pinyon.Peers" && usage.Type == "Pinyon.Membership.Member");
 
     [Theory]

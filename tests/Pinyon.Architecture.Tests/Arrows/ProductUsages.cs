@@ -3,13 +3,18 @@ namespace Pinyon.Architecture.Tests.Arrows;
 /// <summary>Everything that the types of <c>src</c> depend on, as source and metadata together show it.</summary>
 internal static class ProductUsages
 {
+    private static readonly Lazy<IReadOnlyList<Usage>> LazilyInSource =
+        new(() => [.. ProductCode.Projects.Values.SelectMany(UsageReader.Read)]);
+
     private static readonly Lazy<IReadOnlyList<Usage>> Lazily = new(() =>
     [
-        .. ProductCode.Projects.Values.SelectMany(UsageReader.Read),
+        .. InSource,
         .. SourceTree.Current.Projects.Where(project => project.Area == "src").SelectMany(ReadBuilt),
     ]);
 
     public static IReadOnlyList<Usage> All => Lazily.Value;
+
+    public static IReadOnlyList<Usage> InSource => LazilyInSource.Value;
 
     private static IReadOnlyList<Usage> ReadBuilt(ProjectFile project)
     {

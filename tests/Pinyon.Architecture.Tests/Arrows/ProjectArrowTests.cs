@@ -14,15 +14,22 @@ public sealed class ProjectArrowTests
                 "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Grpc.Tools",
             ],
             ["Microsoft.AspNetCore.App"]),
-        new("Pinyon.Etcd", ["Pinyon"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
+        new("Pinyon.Etcd", ["Pinyon.AspNetCore"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
         new("Pinyon.AspNetCore",
             ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
             [],
             ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.Caching11", ["Pinyon.AspNetCore"], ["Microsoft.Extensions.Caching.Abstractions"], []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
-            ["System.CommandLine"],
+            [
+                "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
+                "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
+            ],
             ["Microsoft.AspNetCore.App (web)"]),
+        new("Pinyon.Aspire", [], ["Aspire.Hosting", "Nerdbank.MessagePack"], []),
+        new("Pinyon.Testing", ["Pinyon.AspNetCore"], [], []),
         new("Pinyon.Cli", [], ["System.CommandLine"], []),
     ];
 
@@ -46,7 +53,7 @@ public sealed class ProjectArrowTests
     [InlineData("Pinyon.Store", "<PackageReference Include='Polly.Core' />", "the package Polly.Core")]
     [InlineData("Pinyon", "<FrameworkReference Include='Microsoft.AspNetCore.App' />", "the framework Microsoft.Asp")]
     [InlineData("Pinyon.Cli", "<ProjectReference Include='..\\Pinyon\\Pinyon.csproj' />", "the project Pinyon")]
-    [InlineData("Pinyon.Server", "<ProjectReference Include='../../tests/Pinyon.Testing.csproj' />", "Pinyon.Testing")]
+    [InlineData("Pinyon.Server", "<ProjectReference Include='../../tests/Pinyon.TestKit.csproj' />", "Pinyon.TestKit")]
     [InlineData("Pinyon.New", "", "Pinyon.New has no rule")]
     public void Rule_ProjectThatBreaksIt_IsNamed(string name, string item, string fault)
     {

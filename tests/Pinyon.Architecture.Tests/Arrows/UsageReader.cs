@@ -12,21 +12,20 @@ internal static class UsageReader
     // every expression, of which type its value is, down into type arguments and arrays.
 
     /// <summary>Every use of a type that lives in another namespace of Pinyon's.</summary>
-    public static IEnumerable<Usage> Read(CSharpCompilation compilation)
+    public static IEnumerable<Usage> Read(CSharpCompilation compilation) => compilation.SyntaxTrees
+        .AsParallel().AsOrdered()
+        .SelectMany(tree => ReadFile(compilation.GetSemanticModel(tree)));
+
+    private static IEnumerable<Usage> ReadFile(SemanticModel model)
     {
-        foreach (SyntaxTree tree in compilation.SyntaxTrees)
+        foreach (ExpressionSyntax node in model.SyntaxTree.GetRoot().DescendantNodes().OfType<ExpressionSyntax>())
         {
-            SemanticModel model = compilation.GetSemanticModel(tree);
-            foreach (ExpressionSyntax node in tree.GetRoot().DescendantNodes().OfType<ExpressionSyntax>())
+            foreach (INamedTypeSymbol type in TypesBehind(node, model))
             {
-                TypeName user = UserOf(node);
-                foreach (INamedTypeSymbol type in TypesBehind(node, model))
-                {
-                    // The argument that typeof(T<>) leaves open is a type of no namespace.
-                    TypeName used = new(type.ContainingNamespace?.ToDisplayString() ?? "", type.Name);
-                    if (used.Namespace != user.Namespace && used.IsOurs)
-                        yield return new Usage(SourceFile.PlaceOf(node), user, used);
-                }
+                // The argument that typeof(T<>) leaves open is a type of no namespace.
+                TypeName used = new(type.ContainingNamespace?.ToDisplayString() ?? "", type.Name);
+                if (used.IsOurs && UserOf(node) is var user && used.Namespace != user.Namespace)
+                    yield return new Usage(SourceFile.PlaceOf(node), user, used);
             }
         }
     }

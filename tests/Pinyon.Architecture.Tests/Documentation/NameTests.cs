@@ -12,6 +12,11 @@ public sealed partial class NameTests
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
         "TimeProvider", "appsettings.json",
 
+        // The stores of .NET
+        "IBufferDistributedCache", "IDistributedCache",
+        "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
+        "TimeoutException",
+
         // The folder of traces
         "reference.csv",
 

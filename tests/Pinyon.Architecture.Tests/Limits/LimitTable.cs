@@ -1,88 +1,19 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>Every resource that a client, a stranger or a member can hold; docs/operations/limits.md shows it.
-/// </summary>
+/// <summary>Every resource that clients, strangers and members can hold, for docs/operations/limits.md.</summary>
 internal static class LimitTable
 {
     public static readonly (string Section, Limit[] Limits)[] All =
     [
-        ("Clients over HTTP", Clients),
+        ("Clients over HTTP", ClientRows.Clients),
         ("The port of members", PeerPort),
         ("Requests between members", Lanes),
         ("Gossip", Gossip),
         ("Large messages and values", LargeMessages),
-        ("Loads", Loads),
+        ("HybridCache", HybridRows.All),
+        ("Loads", ClientRows.Loads),
+        ("The distributed cache and FusionCache", StoreRows.All),
         ("What a node keeps for others", Kept),
-    ];
-
-    private static Limit[] Clients =>
-    [
-        new()
-        {
-            Resource = "Connections",
-            Bound = "{--max-connections}, or what the limit of open files leaves",
-            Time = "{ServerHost.IdleTimeout} without a request, {ServerHost.HeadersTimeout} for a request's head",
-            WhenFull = "The longest idle one is closed; if none is idle, the new one",
-            Shown = ["clients.connections", "clients.connectionsEnded", "clients.connectionsRefused"],
-            Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndHarmNobody",
-        },
-        new()
-        {
-            Resource = "A TLS handshake, where the node has a certificate",
-            Bound = "One for each connection",
-            Time = "{HttpCertificate.HandshakeTimeout}",
-            WhenFull = "The connection is closed",
-            Test = "HttpsTests.Client_ThatBeginsNoHandshake_LosesItsConnection",
-        },
-        new()
-        {
-            Resource = "Files and sockets",
-            Bound = "`ulimit -n`: {DescriptorFit.Own} are kept for the process itself, and some for members and loads",
-            WhenFull = "The limits of connections add up to less",
-            Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_HarmNobody",
-        },
-        new()
-        {
-            Resource = "The line of a request",
-            Bound = "{ServerHost.MaxRequestLine:bytes}",
-            Time = "{ServerHost.HeadersTimeout}",
-            WhenFull = "414",
-            Test = "HttpRequestTests.RequestLine_LongerThanThatOfAnyKey_IsRefused",
-        },
-        new()
-        {
-            Resource = "A request's body",
-            Bound = "{--max-body}",
-            Time = "{TransferTime.Grace}, and 1 s for each {TransferTime.SlowestRate:bytes} that has come",
-            WhenFull = "413; 408 if it comes too slowly",
-            Test = "RequestBodiesTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
-        },
-        new()
-        {
-            Resource = "All bodies together",
-            Bound = "A quarter of `--memory`, or twice `--max-body` if that is more; "
-                + "{RequestBodies.SmallSize:bytes} of each connection are always accepted",
-            WhenFull = "503",
-            Shown = ["clients.bodyBytes"],
-            Test = "RequestBodiesTests.Read_WhileOthersHoldAllThereIs_IsBusyAndThenServed",
-        },
-        new()
-        {
-            Resource = "A long value that a client reads",
-            Bound = "{LongAnswer.PieceSize:bytes} of it in memory beside the store, and "
-                + "{LongAnswer.LargeSendBuffer:bytes} in the system's buffers; with more than {LongAnswer.MostLarge} "
-                + "such readers, {LongAnswer.SmallPiece:bytes} and {ConnectionLimit.SendBuffer:bytes} for the others",
-            Time = "{TransferTime.Grace}, and 1 s for each {TransferTime.SlowestRate:bytes}",
-            WhenFull = "The connection is closed",
-            Test = "LongAnswerTests.Client_ThatReadsSlowly_LosesItsConnection",
-        },
-        new()
-        {
-            Resource = "Lines in the log",
-            Bound = "One of each kind in {StrangersLog.Interval}, with a count",
-            WhenFull = "Further ones are counted",
-            Test = "StrangersLogTests.Flood_OfOneKind_IsALineAMinuteWithACount",
-        },
     ];
 
     private static Limit[] PeerPort =>
@@ -275,10 +206,7 @@ internal static class LimitTable
             Bound = "{--max-in-flight}, a quarter each for requests and replies, sent and taken",
             Time = "The request's deadline, or {MessageBudget.LongestStand} without progress while others wait",
             WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
-            Shown =
-            [
-                "node.messages.requestsTaken.bytes", "node.messages.repliesSent.waiting", "node.messages.refused",
-            ],
+            Shown = ["node.messages.requestsTaken.bytes", "node.messages.repliesSent.waiting", "node.messages.refused"],
             Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheRooms",
         },
         new()
@@ -306,36 +234,6 @@ internal static class LimitTable
                 + "and 1 s for each {LongWrites.SlowestRate:bytes} that has come",
             WhenFull = "The next write waits for its turn, and fails with 503 at its deadline",
             Test = "LongValueTests.Set_WhileASlowOneHasTheRoom_TakesItFromThatOne",
-        },
-    ];
-
-    private static Limit[] Loads =>
-    [
-        new()
-        {
-            Resource = "Loads of a group under way",
-            Bound = "{GroupOptions.MaxConcurrentLoads}, or `max-loads` of the group",
-            Time = "{GroupOptions.LoadTimeout}, or `load-timeout` of the group",
-            WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
-            Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
-            Test = "HangingLoaderTests.Callers_BeyondTheLimitOfLoads_WaitTheirTurnOrAreToldThatItIsBusy",
-        },
-        new()
-        {
-            Resource = "Threads of a group's loader",
-            Bound = "Twice `max-loads` of the group",
-            Time = "{LoadThreads.LongestIdle} without work",
-            WhenFull = "The next load waits for its turn",
-            Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
-        },
-        new()
-        {
-            Resource = "The answer of an origin",
-            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-load` of the group",
-            Time = "As the load",
-            WhenFull = "The load fails",
-            Shown = ["groups.*.localLoadErrors"],
-            Test = "HttpLoaderTests.Load_BodyWithoutEnd_FailsAtTheLimit",
         },
     ];
 
@@ -384,6 +282,22 @@ internal static class LimitTable
             WhenFull = "The replica is brought all entries of its slots once more",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicaBacklogTests.Add_OfLongKeys_IsBoundedByTheirBytes",
+        },
+        new()
+        {
+            Resource = "Members whose absence is remembered",
+            Bound = "{Absences.MostAbsent}",
+            Time = "Until {Absences.ReturnTime:ms} after their return",
+            WhenFull = "The one that has been gone longest is forgotten, and keeps its entries if it returns",
+            Test = "LongAbsenceTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
+        },
+        new()
+        {
+            Resource = "Connections to members that have left and still have slots",
+            Bound = "Those of one link for each such member",
+            Time = "Until it has given its slots away, or cannot be reached",
+            WhenFull = "Those from an earlier time as a member are closed after `--request-timeout`",
+            Test = "ViewPublisherTests.Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink",
         },
         new()
         {

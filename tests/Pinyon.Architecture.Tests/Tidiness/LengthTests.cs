@@ -131,6 +131,7 @@ public sealed class LengthTests
 
     private static ParameterListSyntax? ParametersOf(SyntaxNode node) => node switch
     {
+        MethodDeclarationSyntax { ExplicitInterfaceSpecifier: not null } => null,   // its interface has chosen them
         BaseMethodDeclarationSyntax method => method.ParameterList,
         LocalFunctionStatementSyntax local => local.ParameterList,
         DelegateDeclarationSyntax type => type.ParameterList,

@@ -6,7 +6,7 @@ using Pinyon.Peering.Frames;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;
 

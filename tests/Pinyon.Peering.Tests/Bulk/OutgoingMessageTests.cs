@@ -1,6 +1,6 @@
 using Grpc.Core;
 using Pinyon.Peering.Bulk;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;
 

@@ -40,7 +40,7 @@ internal static class Messages
         {
             PeerOperation.Renew => 0,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.Take
-                or PeerOperation.Give => 1,
+                or >= PeerOperation.Give => 1,
             PeerOperation.Revoke => random.Next(10),
             _ => random.Next(1, 10),
         };

@@ -43,7 +43,7 @@ public sealed class ReplyCodecTests
     public void Statuses_OnTheWire_KeepTheirNumbers() => Enum.GetNames<PeerStatus>().ShouldBe(
     [
         "Found", "NotFound", "Stored", "Moved", "Late", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
-        "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "Refused",
+        "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "Refused", "Unchanged", "Granted",
     ]);
 
     [Theory]
@@ -78,7 +78,7 @@ public sealed class ReplyCodecTests
         Judge(found with { Status = PeerStatus.Moved }).ShouldBe(WireFault.BadOwner);
         Judge(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(WireFault.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
-        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 2), out _).ShouldBe(WireFault.Unsupported);
+        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(WireFault.Unsupported);
     }
 
     [Theory]

@@ -54,7 +54,7 @@ public sealed class RequestCodecTests
         Enum.GetNames<PeerOperation>().ShouldBe(
         [
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Revoke", "Replicate", "Renew", "Update",
-            "Touch", "Scan", "Take", "Give",
+            "Touch", "Scan", "Take", "Give", "Publish", "Claim", "Extend", "Release", "Deliver",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -162,6 +162,7 @@ public sealed class RequestCodecTests
         Judge(Of(PeerOperation.Scan, default, default)).ShouldBe(WireFault.TooManyItems);
         Judge(Of(PeerOperation.Take, two)).ShouldBe(WireFault.TooManyItems);
         Judge(Of(PeerOperation.Give, two)).ShouldBe(WireFault.TooManyItems);
+        Judge(Of(PeerOperation.Publish, two)).ShouldBe(WireFault.TooManyItems);
         Judge(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
             .ShouldBe(WireFault.TooManyItems);
         Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(WireFault.None);

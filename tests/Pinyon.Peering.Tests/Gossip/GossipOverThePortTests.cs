@@ -10,7 +10,7 @@ using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Gossip;
 
@@ -37,7 +37,7 @@ public sealed class GossipOverThePortTests
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [MemberFiles.Secret]);
         PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
-        var stranger = new GossipClient(new PeeringOptions { Identity = identity }, _ => null);
+        GossipClient stranger = ClientWithoutTimeLimit(identity);
 
         await Should.ThrowAsync<AuthenticationException>(
             stranger.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), afresh: false, Token));
@@ -52,7 +52,7 @@ public sealed class GossipOverThePortTests
     public async Task Send_SeveralTimes_ArrivesOverAnOldConnectionAndOverNewOnes(bool afresh)
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        var client = new GossipClient(new PeeringOptions(), _ => null);
+        GossipClient client = ClientWithoutTimeLimit();
         for (int i = 0; i < 3; i++)
         {
             await client.SendAsync(new GossipPeer(one.Address, "one"), Hello("pinyon", $"m{i}"), afresh, Token);
@@ -65,7 +65,7 @@ public sealed class GossipOverThePortTests
     public async Task Tell_ByTheLaneOfAMember_Arrives()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        using var transport = new PeerTransport(new PeeringOptions());
+        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
         peer.Tell(Hello("pinyon", "by lane"));
@@ -77,7 +77,7 @@ public sealed class GossipOverThePortTests
     public async Task Port_ThatGetsOtherMessages_DropsThemAndSaysSoOnce()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        var client = new GossipClient(new PeeringOptions(), _ => null);
+        GossipClient client = ClientWithoutTimeLimit();
         var to = new GossipPeer(one.Address);
 
         await client.SendAsync(to, Hello("theirs"), afresh: false, Token);
@@ -92,7 +92,7 @@ public sealed class GossipOverThePortTests
     {
         const int count = 100;
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
-        var client = new GossipClient(new PeeringOptions(), _ => null);
+        GossipClient client = ClientWithoutTimeLimit();
 
         for (int i = 1; i <= count; i++)
         {
@@ -130,6 +130,10 @@ public sealed class GossipOverThePortTests
         ];
     }
 
+    /// <summary>Its clock stands still: on a busy machine a message may take more than its second.</summary>
+    private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
+        new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
+
     /// <summary>A message that says that a member lives.</summary>
     private static byte[] Hello(string cluster, string name = "new")
     {
@@ -153,7 +157,7 @@ public sealed class GossipOverThePortTests
         {
             var options = new PeeringOptions { Identity = identity, InsecurePeers = true };
             var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
-            Address = new HostPort("127.0.0.1", Pinyon.Testing.Processes.Ports.Next());
+            Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
             _transport = new PeerTransport(options);
             Membership = _transport.Join(
                 new GossipOptions { Self = new Member(name, Address.ToString()), Seeds = seeds }, loggers);

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Pinyon.Peering.Identity;
-using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Pinyon.Peering.Identity;
-using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 

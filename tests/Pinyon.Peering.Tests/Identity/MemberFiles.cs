@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 

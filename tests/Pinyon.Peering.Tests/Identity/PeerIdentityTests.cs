@@ -3,7 +3,8 @@ using Microsoft.Extensions.Logging;
 using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 

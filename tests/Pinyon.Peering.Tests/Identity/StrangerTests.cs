@@ -10,7 +10,7 @@ using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Lanes;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 

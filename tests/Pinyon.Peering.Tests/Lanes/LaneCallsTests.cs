@@ -1,7 +1,7 @@
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Lanes;
 

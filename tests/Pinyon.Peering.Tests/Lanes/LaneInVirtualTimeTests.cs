@@ -5,8 +5,8 @@ using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
-using Pinyon.Testing.Network;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Network;
 
 namespace Pinyon.Peering.Tests.Lanes;
 
@@ -115,6 +115,17 @@ public sealed class LaneInVirtualTimeTests
         await world.AskAsync(PeerOperation.Get, 0);
 
         _events.ShouldBe(["client: pine 8", "client: fir 9", "server: pine 7", "asked", "answered"]);
+    });
+
+    [Fact]
+    public void Give_OnAnOpenLane_BringsWhatWasClearedMeanwhileFirst() => Run(async world =>
+    {
+        await world.AskAsync(PeerOperation.Get, 0);
+
+        world.OfClient = [new PeerFloors("pine", 7, 0, [])];
+        await world.AskAsync(PeerOperation.Give, 0);
+
+        _events.ShouldBe(["server: pine 7", "asked", "answered"]);
     });
 
     /// <summary>As <c>Should.ThrowAsync</c>, which would continue on the thread pool.</summary>

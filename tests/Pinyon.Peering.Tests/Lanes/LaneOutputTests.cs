@@ -4,7 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Lanes.Sockets;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Lanes;
 
@@ -15,6 +15,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly BlockingCollection<Exception> _faults = [];
     private readonly ManualTimeProvider _time = new();
+    private readonly LaneCork _cork = new();
     private readonly LaneOutput _output;
     private LaneStream _socket = null!;
     private Socket _other = null!;
@@ -59,21 +60,41 @@ public sealed class LaneOutputTests : IAsyncLifetime
     public async Task Add_ByACorkedThread_WaitsForCompanyAndOthersDoNot()
     {
         _output.Open(_socket, hello: default, floors: []);
-        _output.Cork();
+        _cork.Hold();
 
         Add(1);
         _output.Backlog.ShouldBe(FrameLength);
-        await Task.Factory.StartNew(
-            () => Add(2), Token, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        OnAnotherThread(() => Add(2));
+        int left = _output.Backlog;
+        _cork.Release();
 
+        left.ShouldBe(0);
         (await ReadAsync(2 * FrameLength)).Where((_, at) => at % FrameLength == FrameLength - 1).ShouldBe([1, 2]);
+    }
+
+    [Fact]
+    public void Cork_ReleasedByAnotherThread_SendsOnAllLanesAndHoldsNothingMore()
+    {
+        var second = new LaneOutput(_faults.Add, _time);
+        second.Open(Stream.Null, hello: default, floors: []);
+        _output.Open(_socket, hello: default, floors: []);
+        _cork.Hold();
+        Add(1);
+        second.Add(1, LaneKind.Ping);
+        (int, int) held = (_output.Backlog, second.Backlog);
+
+        OnAnotherThread(_cork.Release);
+        Add(2);
+
+        held.ShouldBe((FrameLength, LaneFrame.HeaderLength));
+        (_output.Backlog, second.Backlog).ShouldBe((0, 0));
     }
 
     [Fact]
     public void Add_ManyByACorkedThread_LeaveADozenAtATimeAndTheRestWithTheCork()
     {
         _output.Open(_socket, hello: default, floors: []);
-        _output.Cork();
+        _cork.Hold();
 
         int[] backlogs = [.. Enumerable.Range(1, 30).Select(number =>
         {
@@ -83,7 +104,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
 
         int[] dozen = [.. Enumerable.Range(1, 11), 0];
         backlogs.ShouldBe([.. dozen, .. dozen, .. dozen.Take(6)]);
-        _output.Uncork();
+        _cork.Release();
         _output.Backlog.ShouldBe(0);
     }
 
@@ -162,6 +183,13 @@ public sealed class LaneOutputTests : IAsyncLifetime
         {
             _output.TryAdd(i, LaneKind.Reply, megabyte, static (bytes, writer) => writer.Write(bytes)).ShouldBeTrue();
         }
+    }
+
+    private static void OnAnotherThread(ThreadStart work)
+    {
+        var thread = new Thread(work);
+        thread.Start();
+        thread.Join();
     }
 
     private void Add(byte number) => _output

@@ -1,7 +1,7 @@
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Lanes;
 

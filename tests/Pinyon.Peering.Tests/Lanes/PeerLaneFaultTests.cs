@@ -12,6 +12,7 @@ using Pinyon.Peers.Details;
 namespace Pinyon.Peering.Tests.Lanes;
 
 /// <summary>The client side of a lane, with owners that answer incorrectly, late or never.</summary>
+/// <remarks>Pings are tested in <see cref="LaneInVirtualTimeTests"/>.</remarks>
 public sealed class PeerLaneFaultTests : IDisposable
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
@@ -136,7 +137,8 @@ public sealed class PeerLaneFaultTests : IDisposable
     [Fact]
     public async Task Ask_MemberThatNeverSaysHello_IsUnreachableAndWasNeverSent()
     {
-        PingSoon();
+        _lane.Dispose();
+        _lane = Connect(new LaneOptions { KeepAlive = TimeSpan.FromMilliseconds(300) });
         Task<PeerReply> asked = AskAsync();
         using Socket owner = await _owner.AcceptSocketAsync(Token);
 
@@ -251,40 +253,6 @@ public sealed class PeerLaneFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Ask_SilentOwner_IsPingedAndThenUnreachable()
-    {
-        PingSoon();
-        Task<PeerReply> asked = AskAsync();
-        using RawLane owner = await RawLane.AcceptAsync(_owner);
-        await owner.ReadCallAsync();
-
-        (await owner.ReadAsync()).Frame.Kind.ShouldBe(LaneKind.Ping);
-
-        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
-        told.Failure.ShouldBe(PeerFailure.Unreachable);
-        told.Message.ShouldContain("ping");
-    }
-
-    [Fact]
-    public async Task Ask_OwnerThatAnswersPings_IsWaitedFor()
-    {
-        PingSoon();
-        Task<PeerReply> asked = AskAsync();
-        using RawLane owner = await RawLane.AcceptAsync(_owner);
-        uint call = await owner.ReadCallAsync();
-        for (int i = 0; i < 3; i++)
-        {
-            LaneFrame ping = (await owner.ReadAsync()).Frame;
-            ping.Kind.ShouldBe(LaneKind.Ping);
-            await owner.SendAsync(RawLane.Frame(ping.Call, LaneKind.Pong));
-        }
-
-        await owner.ReplyAsync(call, Reply);
-
-        (await asked.WaitAsync(Long, Token)).Ring.ShouldBe(1UL);
-    }
-
-    [Fact]
     public async Task Ask_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows()
     {
         Task<PeerReply> first = AskAsync();
@@ -308,12 +276,6 @@ public sealed class PeerLaneFaultTests : IDisposable
 
         _lane.Dispose();
         await Should.ThrowAsync<PeerException>(first);
-    }
-
-    private void PingSoon()
-    {
-        _lane.Dispose();
-        _lane = Connect(new LaneOptions { KeepAlive = TimeSpan.FromMilliseconds(300) });
     }
 
     private Peer Connect(LaneOptions options)

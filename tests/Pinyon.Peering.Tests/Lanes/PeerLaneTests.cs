@@ -2,6 +2,7 @@ using System.Text;
 using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Lanes;
 
@@ -16,7 +17,7 @@ public sealed class PeerLaneTests : IAsyncLifetime
     private GrpcHost _host = null!;
 
     public async ValueTask InitializeAsync() =>
-        _host = await GrpcHost.StartAsync(_handler);
+        _host = await GrpcHost.StartAsync(_handler, port: Ports.Next());
 
     public async ValueTask DisposeAsync()
     {

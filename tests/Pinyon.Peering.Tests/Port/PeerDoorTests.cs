@@ -11,6 +11,7 @@ using Pinyon.Peering.Tests.Identity;
 using Pinyon.Peering.Tests.Lanes;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Port;
 
@@ -35,8 +36,9 @@ public sealed class PeerDoorTests
     {
         PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
+        var time = new ManualTimeProvider();   // so that the member cannot wait for the strangers to time out
         await using GrpcHost host = await GrpcHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { Identity = owner });
+            new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
         List<Socket> strangers = [];
         try
         {
@@ -160,9 +162,12 @@ public sealed class PeerDoorTests
 
     private static async Task AskAsync(GrpcHost host, PeerIdentity? identity, int length)
     {
-        using var transport = new PeerTransport(new PeeringOptions { Identity = identity });
+        // On a busy machine the port needs more than a second for the strangers that came first.
+        using var transport = new PeerTransport(
+            new PeeringOptions { Identity = identity, ConnectTimeout = Long, TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
-        PeerReply reply = await peer.AskAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token);
+        PeerReply reply = await peer.AskAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
+            .AsTask().WaitAsync(Long, Token);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }
 

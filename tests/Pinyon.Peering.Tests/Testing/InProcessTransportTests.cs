@@ -2,7 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Testing;
 

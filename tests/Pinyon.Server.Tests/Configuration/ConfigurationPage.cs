@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Table;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -36,6 +37,18 @@ internal static class ConfigurationPage
 
         """;
 
+    private const string Words = """
+
+        ## The words of a group
+
+        The same words serve `--groups 'users;max-entries=1000'` and `"Groups": {"users": {"MaxEntries": 1000}}` in a
+        file; case, `-` and `_` do not matter. [Groups without code](../guide/origins.md) shows them at work.
+
+        | word | default | meaning |
+        |---|---|---|
+
+        """;
+
     public static string Write()
     {
         var page = new StringBuilder(Head);
@@ -46,6 +59,12 @@ internal static class ConfigurationPage
             {
                 Append(page, setting);
             }
+        }
+
+        page.Append(Words);
+        foreach (GroupWord word in GroupWords.All)
+        {
+            page.Append($"| `{word.Name}` | {word.Default ?? "none"} | {word.Meaning} |\n");
         }
 
         return page.ToString();

@@ -22,10 +22,10 @@ public sealed class FaultSentenceTests
     [InlineData("--memory 15MB", "--memory must be 16MB or more, not 15MB.")]
     [InlineData("--memory 5GB", "--memory is 5GB, more than the 4GB that this machine or container has left.")]
     [InlineData("--http 99999", "--http takes " + BindAddress.Form + ", not '99999'.")]
-    [InlineData("--peer nohost:1", "--peer takes " + BindAddress.Form + ", not 'nohost:1'.")]
-    [InlineData("--http 1 --peer 0.0.0.0:1 --advertise a:1 --insecure-peers",
-        "--http and --peer both take port 1; give each its own.")]
-    [InlineData("--peer 8080", "--http (default) and --peer both take port 8080; give each its own.")]
+    [InlineData("--peer-listen nohost:1", "--peer-listen takes " + BindAddress.Form + ", not 'nohost:1'.")]
+    [InlineData("--http 1 --peer-listen 0.0.0.0:1 --advertise a:1 --insecure-peers",
+        "--http and --peer-listen both take port 1; give each its own.")]
+    [InlineData("--peer-listen 8080", "--http (default) and --peer-listen both take port 8080; give each its own.")]
     [InlineData(
         "--request-timeout 3",
         "--request-timeout takes a time with its unit, such as 500ms, 3s or 2m, not '3'.")]
@@ -49,8 +49,8 @@ public sealed class FaultSentenceTests
         "--max-in-flight is 8388607.9TB, which with --memory of 3GB is more than the 4GB "
             + "that this machine or container has left.")]
     [InlineData(
-        "--peer 0.0.0.0:1 --advertise a:1",
-        "--peer is 0.0.0.0:1, where others than members could read and write all entries; "
+        "--peer-listen 0.0.0.0:1 --advertise a:1",
+        "--peer-listen is 0.0.0.0:1, where non-members could read and write all entries; "
             + "give all members --peer-secret-file, or allow it with --insecure-peers.")]
     [InlineData("--dns pinyon", "--dns takes HOST:PORT, such as pinyon:7946, not 'pinyon'.")]
     [InlineData("--dns a:1 --join localhost:1", "--join and --dns both say who the members are; give one of them.")]
@@ -115,7 +115,9 @@ public sealed class FaultSentenceTests
         "--static puts 'n1' and 'n2' at one address, [::ffff:127.0.0.1]:1.")]
     [InlineData("--name n1 --static n1=h.example:1,n2=H.example.:1",
         "--static puts 'n1' and 'n2' at one address, H.example.:1.")]
-    [InlineData("--http [::ffff:127.0.0.1]:1 --peer 1", "--http and --peer both take port 1; give each its own.")]
+    [InlineData(
+        "--http [::ffff:127.0.0.1]:1 --peer-listen 1",
+        "--http and --peer-listen both take port 1; give each its own.")]
     [InlineData("--name n1 --static n1:a:1", "--static takes entries of the form NAME=HOST:PORT, not 'n1:a:1'.")]
     [InlineData(
         "--name n1 --static n1=a:1 --advertise a:2",
@@ -125,12 +127,12 @@ public sealed class FaultSentenceTests
         "--advertise is 0.0.0.0:7946, an address that no other member can connect to; "
             + "name the host at which they reach this node.")]
     [InlineData(
-        "--peer 0.0.0.0:1 --insecure-peers",
-        "--peer is 0.0.0.0:1, an address that no other member can connect to; "
+        "--peer-listen 0.0.0.0:1 --insecure-peers",
+        "--peer-listen is 0.0.0.0:1, an address that no other member can connect to; "
             + "name the host at which they reach this node with --advertise.")]
     [InlineData(
         "--join 127.0.0.1:1,10.0.0.2:7946",
-        "--peer (default) is 127.0.0.1:7946, which only this machine can connect to, but other members are at "
+        "--peer-listen (default) is 127.0.0.1:7946, which only this machine can connect to, but other members are at "
             + "10.0.0.2:7946; name the host at which they reach this node with --advertise.")]
     [InlineData(
         "--join 10.0.0.2:7946 --advertise localhost:7946",
@@ -283,10 +285,10 @@ public sealed class FaultSentenceTests
     {
         using var scene = new Scene { Probe = address => $"cannot listen at {address}: the port is in use" };
 
-        scene.FaultsOf("--peer", "7947").ShouldBe(
+        scene.FaultsOf("--peer-listen", "7947").ShouldBe(
         [
             "--http (default) cannot listen at 127.0.0.1:8080: the port is in use.",
-            "--peer cannot listen at 127.0.0.1:7947: the port is in use.",
+            "--peer-listen cannot listen at 127.0.0.1:7947: the port is in use.",
         ]);
     }
 
@@ -294,10 +296,10 @@ public sealed class FaultSentenceTests
     public void Read_FlagWithoutValue_DoesNotFallBackToWeakerSources()
     {
         using var scene = new Scene { Probe = address => $"cannot listen at {address}" };
-        scene.WithVariable("PINYON__PEER", "nonsense");
+        scene.WithVariable("PINYON__PEER_LISTEN", "nonsense");
 
-        scene.FaultsOf("--peer", "--http").ShouldBe(
-            ["--http needs a value: --http [ADDR:]PORT.", "--peer needs a value: --peer [ADDR:]PORT."]);
+        scene.FaultsOf("--peer-listen", "--http").ShouldBe(
+            ["--http needs a value: --http [ADDR:]PORT.", "--peer-listen needs a value: --peer-listen [ADDR:]PORT."]);
     }
 
     [Fact]
@@ -310,11 +312,12 @@ public sealed class FaultSentenceTests
         scene.Probe = address => $"cannot listen at {address}: the port is in use";
 
         scene.FaultsOf(
-            "--memory", "12XB", "--memroy", "1GB", "--static", "n1=a:1,n2=a:1", "--peer", "--config", "none.json",
+            "--memory", "12XB", "--memroy", "1GB", "--static", "n1=a:1,n2=a:1", "--peer-listen",
+            "--config", "none.json",
             "--http", "9527").ShouldBe(
         [
             "--memroy is not a flag; did you mean --memory?",
-            "--peer needs a value: --peer [ADDR:]PORT.",
+            "--peer-listen needs a value: --peer-listen [ADDR:]PORT.",
             "The environment variable PINYON__PEERS is not a setting; did you mean PINYON__PEER (--peer)?",
             "--config names none.json, which does not exist.",
             "The key Drain in appsettings.json is not a setting; did you mean DrainTime (--drain-time)?",

@@ -1,4 +1,5 @@
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Table;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -23,6 +24,10 @@ public sealed class HelpTextTests
     }
 
     [Fact]
+    public void Help_EveryWordOfAGroup_IsExplained() =>
+        GroupWords.All.ShouldAllBe(word => Words.Contains($" ;{word.Name}= {word.Meaning.Replace("`", "")} "));
+
+    [Fact]
     public void Help_Meanings_StandInOneColumn()
     {
         int[] columns = [.. Settings.All.Select(setting =>
@@ -37,8 +42,8 @@ public sealed class HelpTextTests
 
     [Theory]
     [InlineData("--memory 1GB")]
-    [InlineData("--name n1 --http 9527 --peer 7946")]
-    [InlineData("--name n2 --http 9528 --peer 7947 --join 127.0.0.1:7946")]
+    [InlineData("--name n1 --http 9527 --peer-listen 7946")]
+    [InlineData("--name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946")]
     public void Help_Examples_AreThereAndStart(string example)
     {
         using var scene = new Scene();

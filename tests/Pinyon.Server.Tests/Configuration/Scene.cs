@@ -1,3 +1,4 @@
+using System.Net;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
 
@@ -13,6 +14,8 @@ internal sealed class Scene : IDisposable
     public Func<BindAddress, string?> Probe { get; set; } = _ => null;
 
     public string HostName { get; init; } = "host7";
+
+    public string[] Addresses { get; init; } = [];
 
     public int MaxDescriptors { get; init; } = 1 << 20;
 
@@ -39,8 +42,10 @@ internal sealed class Scene : IDisposable
         Directory = Directory,
         HostName = HostName,
         AvailableMemory = 4L << 30,
+        WholeMemory = 8L << 30,
         MaxDescriptors = MaxDescriptors,
         Probe = address => Probe(address),
+        OwnAddresses = () => Addresses.Select(IPAddress.Parse),
     });
 
     public ServerOptions OptionsOf(params string[] arguments)

@@ -7,7 +7,7 @@ using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
-using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Server.Tests.Configuration;
 
@@ -40,7 +40,7 @@ public sealed class ServerOptionsReaderTests
         using var scene = new Scene();
 
         ServerOptions options = scene.OptionsOf(
-            "--name", "n2", "--http", "0.0.0.0:9528", "--peer=[::]:7947", "--insecure-peers",
+            "--name", "n2", "--http", "0.0.0.0:9528", "--peer-listen=[::]:7947", "--insecure-peers",
             "--static", "n1=a:1,n2=b:2",
             "--advertise", "b:2", "--memory", "1GB", "--max-connections", "7", "--max-body", "1MB",
             "--request-timeout", "500ms", "--drain-time", "0s", "--log-format", "JSON", "--log-level", "debug");
@@ -60,10 +60,10 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Theory]
-    [InlineData("--name n1 --static n1=a:1,n2=b:2 --peer 0.0.0.0:1", "a:1")]
-    [InlineData("--advertise cache.example:1 --peer 0.0.0.0:1", "cache.example:1")]
-    [InlineData("--peer 10.0.0.5:1", "10.0.0.5:1")]
-    [InlineData("--peer 1", "127.0.0.1:1")]
+    [InlineData("--name n1 --static n1=a:1,n2=b:2 --peer-listen 0.0.0.0:1", "a:1")]
+    [InlineData("--advertise cache.example:1 --peer-listen 0.0.0.0:1", "cache.example:1")]
+    [InlineData("--peer-listen 10.0.0.5:1", "10.0.0.5:1")]
+    [InlineData("--peer-listen 1", "127.0.0.1:1")]
     public void Read_Advertise_IsGivenOrListedOrWhereItListens(string line, string advertise)
     {
         using var scene = new Scene();
@@ -96,9 +96,10 @@ public sealed class ServerOptionsReaderTests
             .WithFile("b", key.ExportPkcs8PrivateKeyPem()).WithFile("c", authority.Pem);
         string directory = scene.Directory + Path.DirectorySeparatorChar;
 
-        PeerSecurity secret = scene.OptionsOf("--peer", "10.0.0.1:1", "--peer-secret-file", "secret").PeerSecurity;
+        PeerSecurity secret =
+            scene.OptionsOf("--peer-listen", "10.0.0.1:1", "--peer-secret-file", "secret").PeerSecurity;
         PeerSecurity certificate = scene.OptionsOf(
-            "--peer", "10.0.0.1:1", "--peer-cert", "a", "--peer-key", "b", "--peer-ca", "c").PeerSecurity;
+            "--peer-listen", "10.0.0.1:1", "--peer-cert", "a", "--peer-key", "b", "--peer-ca", "c").PeerSecurity;
 
         secret.ShouldBe(new PeerSecurity(directory + "secret", null, IsInsecure: false));
         certificate.Certificate.ShouldBe(new PeerCertificateFiles(directory + "a", directory + "b", directory + "c"));
@@ -127,12 +128,12 @@ public sealed class ServerOptionsReaderTests
 
         scene.FaultsOf("--name", "n1", "--members-file", "members", "--static", "n1=a:1", "--memory", "1MB").ShouldBe(
         [
-            "--memory must be 16MB or more, not 1MB.",
             "--static and --members-file both list the members; give one of them.",
             $"--members-file takes entries of the form NAME=HOST:PORT, not 'x', in {file}.",
             $"--members-file names two members 'n1', in {file}.",
             $"--members-file names {file}, whose last line has no end: it may be half of a line, so end it with a "
                 + "newline.",
+            "--memory must be 16MB or more, not 1MB.",
         ]);
         scene.FaultsOf("--name", "n3", "--members-file", "others").ShouldBe(
             ["--members-file has no entry for this node: --name is 'n3', and the list names 'n1'."]);
@@ -147,10 +148,10 @@ public sealed class ServerOptionsReaderTests
         ServerOptions options = scene.OptionsOf();
         int fitting = options.MaxConnections;
         fitting.ShouldBeInRange(100, 1_000);
-        options.ConnectionsWarning.ShouldBe(
+        options.Warnings.ShouldHaveSingleItem().ShouldBe(
             $"--max-connections is {fitting}, not 10000: the limit of open files (ulimit -n) is 1024.");
 
-        scene.OptionsOf("--max-connections", $"{fitting}").ConnectionsWarning.ShouldBeNull();
+        scene.OptionsOf("--max-connections", $"{fitting}").Warnings.ShouldBeEmpty();
         scene.FaultsOf("--max-connections", $"{fitting + 1}").ShouldBe([
             $"--max-connections is {fitting + 1}, but the limit of open files (ulimit -n) is 1024, "
                 + $"which leaves {fitting} for clients.",

@@ -10,7 +10,8 @@ public sealed class SettingsTests
     [Fact]
     public void All_EveryFieldOfTheTable_IsInItOnce()
     {
-        IEnumerable<Setting> fields = new[] { typeof(Settings), typeof(MemberSettings) }
+        IEnumerable<Setting> fields = typeof(Settings).Assembly.GetTypes()
+            .Where(type => type.Namespace == typeof(Settings).Namespace && !type.ContainsGenericParameters)
             .SelectMany(table => table.GetFields(BindingFlags.Public | BindingFlags.Static))
             .Select(field => field.GetValue(null)).OfType<Setting>();
 

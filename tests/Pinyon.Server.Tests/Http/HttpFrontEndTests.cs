@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Tests.Http;
 
@@ -18,11 +19,11 @@ public sealed class HttpFrontEndTests : IDisposable
     public HttpFrontEndTests() => _frontEnd = new(
         _log,
         _access,
-        new HttpRoute("healthz", new Echo("health"), IsReadOnly: true),
-        new HttpRoute("explainz/", new Echo("explain"), IsReadOnly: true),
-        new HttpRoute("sdcs/", new Echo("keys")),
-        new HttpRoute("broken", new Broken(() => throw _fault!)),
-        new HttpRoute("", new Echo("keys")));
+        new HttpRoute("healthz", Echo("health")) { IsReadOnly = true },
+        new HttpRoute("explainz/", Echo("explain")) { IsReadOnly = true },
+        new HttpRoute("sdcs/", Echo("keys")),
+        new HttpRoute("broken", _ => throw _fault!),
+        new HttpRoute("", Echo("keys")));
 
     private Exception? _fault;
 
@@ -102,18 +103,5 @@ public sealed class HttpFrontEndTests : IDisposable
         return (context.Response.StatusCode, System.Text.Encoding.UTF8.GetString(body.ToArray()));
     }
 
-    private sealed class Echo(string name) : IHttpApi
-    {
-        public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path) =>
-            context.Response.WriteAsync($"{name}:{path}");
-    }
-
-    private sealed class Broken(Action fail) : IHttpApi
-    {
-        public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
-        {
-            fail();
-            return Task.CompletedTask;
-        }
-    }
+    private static HttpHandler Echo(string name) => (context, path) => context.Response.WriteAsync($"{name}:{path}");
 }

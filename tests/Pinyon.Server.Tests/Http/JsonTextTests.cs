@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Tests.Http;
 

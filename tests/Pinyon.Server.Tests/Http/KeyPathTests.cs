@@ -1,4 +1,4 @@
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Tests.Http;
 

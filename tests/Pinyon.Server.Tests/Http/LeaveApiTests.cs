@@ -42,7 +42,7 @@ public sealed class LeaveApiTests : IHostApplicationLifetime, IDisposable
         context.Connection.RemoteIpAddress = IPAddress.Parse(client);
         if (page is not null) context.Request.Headers.Origin = page;
 
-        await new LeaveApi(_access, this).AnswerAsync(context, "");
+        await new LeaveApi(_access, this).AnswerAsync(context);
 
         context.Response.StatusCode.ShouldBe(status);
         _stopping.IsCancellationRequested.ShouldBe(status == 202);

@@ -3,8 +3,8 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Pinyon.Server.Http;
-using Pinyon.Testing;
+using Pinyon.Server.Http.Answers;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Server.Tests.Http;
 

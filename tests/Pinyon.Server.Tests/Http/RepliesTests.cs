@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Tests.Http;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Server.Http;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Tests.Http;
 

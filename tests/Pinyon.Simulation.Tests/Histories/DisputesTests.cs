@@ -1,4 +1,4 @@
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 
@@ -27,6 +27,28 @@ public sealed class DisputesTests
 
         Allows(Set(1, 0, 1), lost, update, Get(9, 30, 31)).ShouldBeTrue();
         Allows(Set(1, 0, 1), Get(9, 2, 3), lost, update).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Removals_ThatMayComeUntilDifferentTimes_AreNotInterchangeable()
+    {
+        Operation slow = Get(null, 11, 50) with { Kind = OperationKind.GetAndRemove };
+        Operation fast = Get(null, 12, 13) with { Kind = OperationKind.GetAndRemove };
+        Operation lost = Change(10, 20, OperationOutcome.Failed);
+        Operation[] others = [Set(1, 0, 1), lost, Get(null, 21, 22), Set(2, 30, 31), Get(null, 40, 41)];
+
+        Allows([slow, fast, .. others]).ShouldBeTrue();
+        Allows([slow, .. others]).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Write_ThatIsSentAgain_MayFollowALoad()
+    {
+        Operation load = Set(2, 24, 25) with { Kind = OperationKind.Load };
+        Operation[] history = [Set(1, 11, 40), Get(1, 21, 22), Get(2, 23, 30), load, Get(1, 26, 27)];
+
+        Allows([Change(10, 20, OperationOutcome.Failed), .. history]).ShouldBeTrue();
+        Allows(history).ShouldBeFalse();
     }
 
     private static bool Allows(params Operation[] operations) =>

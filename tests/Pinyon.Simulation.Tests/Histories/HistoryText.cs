@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 

@@ -1,4 +1,4 @@
-using Pinyon.Testing.Histories;
+using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 

@@ -1,7 +1,7 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
-using Pinyon.Testing.Network;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Network;
 
 namespace Pinyon.Simulation.Tests.VirtualTime;
 

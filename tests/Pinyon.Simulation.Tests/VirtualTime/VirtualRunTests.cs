@@ -1,4 +1,4 @@
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests.VirtualTime;
 

@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Observation;
 
@@ -72,18 +72,17 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Member_ThatIsSuspected_IsShownSoAndDealtNothingAnew() => PublisherWorld.Run(async world =>
+    public void Member_ThatMoves_IsDealtNothingAnew() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         before.Slots.Replicas(slot: 7, count: 2);
         Member[] members = PublisherWorld.MembersOf("abc");
-        members[1] = members[1] with { State = MemberState.Suspect };
+        members[1] = new Member("b", "moved.test:7946");
 
         await world.SetAsync(members);
 
         ClusterView after = world.Views.Current;
         after.ShouldNotBeSameAs(before);
-        after.Members[1].State.ShouldBe(MemberState.Suspect);
         long allocated = GC.GetAllocatedBytesForCurrentThread();
         after.Slots.MemberAt(slot: 7, rank: 2).ShouldBe(before.Slots.MemberAt(slot: 7, rank: 2));
         (GC.GetAllocatedBytesForCurrentThread() - allocated).ShouldBeLessThan(1000, "found for the view before");

@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Versions;
 
 namespace Pinyon.Tests.Cluster;

@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
 using Pinyon.Membership;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Cluster;

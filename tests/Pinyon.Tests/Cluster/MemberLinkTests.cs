@@ -3,7 +3,7 @@ using Pinyon.Cluster.Leases;
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Cluster;
@@ -14,6 +14,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     private readonly ManualTimeProvider _time = new();
     private readonly List<PeerHello> _opened = [];
     private IPeerObserver _connection = null!;
+    private Func<IPeer> _connect = () => new NoTransport();
 
     [Fact]
     public void Opened_FirstAnswerAfterTheHello_TellsInstanceAndVersionsAndMovesTheClock()
@@ -45,9 +46,53 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
+    public void State_OfAMemberThatHasNotJoined_IsDownIfItHadAnsweredBefore()
+    {
+        MemberLink link = Make(Links.NodeAt(_time));
+        var unjoined = new PeerReply(Ring: 0, 0, []);
+
+        _connection.Replied(unjoined);
+        link.State.ShouldBe(LinkState.New);
+        _connection.Replied(new PeerReply(5, 0, []));
+        _connection.Replied(unjoined);
+        link.State.ShouldBe(LinkState.Down);
+        _connection.Replied(unjoined);
+        link.State.ShouldBe(LinkState.Down);
+        _connection.Replied(new PeerReply(5, 0, []));
+        link.State.ShouldBe(LinkState.Open);
+    }
+
+    [Fact]
+    public async Task Member_OffTheListWhoseConnectionsOnlyBreak_IsNotDown()
+    {
+        MemberLink link = Make(Links.NodeAt(_time));
+        await link.RetireAsync();
+
+        (await link.PingAsync(TimeSpan.FromSeconds(1))).ShouldBeFalse();
+
+        link.State.ShouldBe(LinkState.New, "a write that it may have applied would be made again");
+    }
+
+    [Theory]
+    [InlineData(1.0, 1, false)]
+    [InlineData(2.0, 1, true)]
+    [InlineData(2.0, 100, false)]
+    public async Task Ping_WhoseTimeoutComesLateBecauseThisNodeWasPaused_IsRepeated(
+        double seconds, int timeouts, bool answers)
+    {
+        _connect = () => new LatePeer(_time, TimeSpan.FromSeconds(seconds), timeouts);
+        MemberLink link = Make(Links.NodeAt(_time));
+
+        (await link.PingAsync(TimeSpan.FromSeconds(1))).ShouldBe(answers);
+
+        (link.State is LinkState.Down).ShouldBe(!answers);
+    }
+
+    [Fact]
     public void Hello_OfALink_IsThatOfThisNode()
     {
-        NodeContext node = Links.NodeAt(_time) with { Self = new Member("a", "a.test:1") { Instance = 9 } };
+        NodeContext node = Links.NodeAt(_time);
+        node.Self = new Member("a", "a.test:1") { Instance = 9 };
         Make(node);
 
         _connection.Hello.ShouldBe(new PeerHello("a", 9, node.Clock.Now));
@@ -62,7 +107,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
         _connection = observer.ShouldNotBeNull();
-        return new NoTransport();
+        return _connect();
     }
 
     private MemberLink Make(NodeContext node)
@@ -70,5 +115,22 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         Member member = TestCluster.MemberNamed("b");
         GrantedLease granted = new LeaseGrants(node.Clock, node.Time).Add(member.Name);
         return new MemberLink(member, this, granted, new LeaseCounts(), node, this);
+    }
+
+    /// <summary>Its first calls time out, each after a delay.</summary>
+    private sealed class LatePeer(ManualTimeProvider time, TimeSpan delay, int timeouts) : IPeer
+    {
+        private int _calls;
+
+        public ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        {
+            if (++_calls > timeouts) return new(new PeerReply(Ring: 5, Clock: 0, []));
+            time.Advance(delay);
+            throw new PeerException(PeerFailure.TimedOut, "b did not answer in time");
+        }
+
+        public void Dispose()
+        {
+        }
     }
 }

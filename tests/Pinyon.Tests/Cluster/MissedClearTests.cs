@@ -1,7 +1,7 @@
 using System.Text;
 using Pinyon.Peers.Details;
 using Pinyon.Routing;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Replicas;
 

@@ -1,7 +1,8 @@
 using Pinyon.Cluster;
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Cluster;
@@ -40,6 +41,9 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
 
     /// <summary>What the observer does before it learns that a view was published.</summary>
     public Action? OnChanged { get; set; }
+
+    /// <summary>The member that says it has all slots; the others do not answer.</summary>
+    public string? Holder { get; set; }
 
     /// <summary>The member that no way can be made to.</summary>
     public string? Unreachable { get; set; }
@@ -104,8 +108,9 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     private sealed class Way(PublisherWorld world, Member member) : IPeer
     {
         public ValueTask<PeerReply> AskAsync(
-            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-            throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) => member.Name == world.Holder
+            ? ValueTask.FromResult(new PeerReply(0, 0, [new PeerResult(PeerStatus.Found, SlotSet.All.ToBytes())]))
+            : throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 
         public void Dispose() => world.Open.Remove(member);
     }

@@ -20,6 +20,9 @@ internal sealed class ScriptedMembership(MutableMembership inner) : IMembership
     /// <summary>Whether it goes on when it is cancelled.</summary>
     public bool IgnoresItsToken { get; set; }
 
+    /// <summary>What a snapshot waits for before it is yielded.</summary>
+    public Task Delivery { get; set; } = Task.CompletedTask;
+
     /// <summary>How often it was watched.</summary>
     public int Watches { get; private set; }
 
@@ -31,6 +34,7 @@ internal sealed class ScriptedMembership(MutableMembership inner) : IMembership
         CancellationToken token = IgnoresItsToken ? CancellationToken.None : cancellationToken;
         await foreach (MembershipSnapshot snapshot in inner.WatchAsync(token))
         {
+            await Delivery;
             if (ThrowsNext)
             {
                 ThrowsNext = false;

@@ -31,6 +31,36 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
+    public void Snapshot_ThatArrivesAfterANewerOneWasFollowed_ChangesNothing() => PublisherWorld.Run(async world =>
+    {
+        var delivery = new TaskCompletionSource();
+        world.Source.Delivery = delivery.Task;
+        await world.SetAsync(PublisherWorld.MembersOf("a"));
+        await world.SetAsync(PublisherWorld.MembersOf("abcd"));
+        await world.Views.CatchUpAsync();
+        ClusterView newest = world.Views.Current;
+
+        delivery.SetResult();
+        await world.PassAsync(TimeSpan.FromMilliseconds(1));
+
+        world.Views.Current.ShouldBeSameAs(newest);
+    });
+
+    [Fact]
+    public void Member_ThatIsSuspected_IsShownSoAndChangesNothing() => PublisherWorld.Run(async world =>
+    {
+        ClusterView before = world.Views.Current;
+        Member[] members = PublisherWorld.MembersOf("abc");
+        members[1] = members[1] with { State = MemberState.Suspect };
+
+        await world.SetAsync(members);
+
+        world.Views.Snapshot.Members[1].State.ShouldBe(MemberState.Suspect);
+        world.Views.Current.ShouldBeSameAs(before);
+        world.Told.ShouldBeEmpty();
+    });
+
+    [Fact]
     public void Links_OfMembersThatStay_AreTheSame() => PublisherWorld.Run(async world =>
     {
         MemberLink b = world.Views.Current.Find("b")!;
@@ -210,6 +240,24 @@ public sealed class ViewPublisherTests
         world.Time.PendingTimers.ShouldBeLessThanOrEqualTo(1, "no round left a timer");
         GC.Collect();
         views.Count(view => view.IsAlive).ShouldBeLessThanOrEqualTo(2, "a view holds its links and 128 KB of slots");
+    });
+
+    [Fact]
+    public void Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink() => PublisherWorld.Run(async world =>
+    {
+        world.Holder = "d";
+        for (int round = 0; round < 1000; round++)
+        {
+            await world.SetAsync([.. PublisherWorld.MembersOf("abc"), new Member("d", $"d{round}.test:7946")]);
+            await world.SetAsync(PublisherWorld.MembersOf("abc"));
+        }
+
+        await world.PassAsync(PublisherWorld.RequestTimeout);
+
+        world.Open.Count(member => member.Name == "d").ShouldBe(1);
+        world.Holder = null;
+        await world.PassAsync(PublisherWorld.RequestTimeout);
+        world.Views.Retired.ShouldBe(0, "it has no slots any more");
     });
 
     [MethodImpl(MethodImplOptions.NoInlining)]

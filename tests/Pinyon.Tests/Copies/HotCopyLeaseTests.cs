@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.Copies;

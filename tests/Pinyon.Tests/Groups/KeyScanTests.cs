@@ -5,7 +5,7 @@ using Pinyon.Groups.Owned;
 using Pinyon.Peers.Details;
 using Pinyon.Routing;
 using Pinyon.Store;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Versions;
 
 namespace Pinyon.Tests.Groups;

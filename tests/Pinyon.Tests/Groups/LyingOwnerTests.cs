@@ -1,5 +1,6 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Copies;
 
 namespace Pinyon.Tests.Groups;
@@ -19,7 +20,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         AnswerFound(lease: ulong.MaxValue, leaseTime: long.MaxValue, copyFor: long.MaxValue);
 
         await _cluster.CopyAsync('b');
-        _cluster.Set('a', Pinyon.Testing.InProcessLink.Refused);
+        _cluster.Set('a', InProcessLink.Refused);
         _cluster.Advance(980);
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
         _cluster.Advance(20);

@@ -1,7 +1,7 @@
 using System.Text;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Groups;
 

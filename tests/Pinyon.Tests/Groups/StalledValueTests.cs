@@ -1,6 +1,6 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Groups;
 

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.Groups;

@@ -1,10 +1,11 @@
 using System.Text;
 using Pinyon.Cluster;
+using Pinyon.Entries;
 using Pinyon.Membership;
-using Pinyon.Peers;
 using Pinyon.Routing;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
+using Pinyon.Tests.Observation;
 
 namespace Pinyon.Tests.Handoff;
 
@@ -18,6 +19,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private readonly Dictionary<string, PinyonNode> _nodes = [];
     private readonly Dictionary<string, MutableMembership> _lists = [];
     private readonly Dictionary<char, ulong> _instances = [];
+    private readonly HashSet<char> _moved = [];
     private readonly GroupOptions _group;
 
     private readonly Func<string, TimeSpan> _ahead;
@@ -34,6 +36,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public ManualTimeProvider Time { get; }
 
     public InProcessTransport Transport { get; }
+
+    /// <summary>What all nodes log.</summary>
+    public RecordedLog Log { get; } = new();
+
+    /// <summary>Of the nodes that start from now on.</summary>
+    public long HandoffBytesPerSecond { get; set; }
 
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
@@ -80,9 +88,10 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <param name="name">Its name; the node that had it is gone.</param>
     /// <param name="members">Its list.</param>
     /// <param name="joins">Whether others may have its keys.</param>
-    public void Start(string name, string members, bool joins = true)
+    /// <param name="isReady">Whether it asks for them at once; if not, when the test has it join.</param>
+    public void Start(string name, string members, bool joins = true, bool isReady = true)
     {
-        Member member = TestCluster.MemberNamed(name);
+        Member member = MemberOf(name[0]);
         var time = new NodeTimeProvider(Time, _ahead(name));
         var list = new MutableMembership(MembersOf(members));
         var node = new PinyonNode(new PinyonNodeOptions
@@ -92,18 +101,23 @@ internal sealed class ChangingCluster : IAsyncDisposable
             Transport = Transport.From(member, time),
             MemoryBytes = 16 << 20,
             TimeProvider = time,
+            LoggerFactory = Log,
             Groups = [_group],
             WaitsForJoin = joins,
+            HandoffBytesPerSecond = HandoffBytesPerSecond,
         });
         _lists[name] = list;
         _nodes[name] = node;
         Transport.Listen(member, node.Handler);
         Transport.Set(member, InProcessLink.Up);
-        if (joins) _ = node.JoinAsync();
+        if (joins && isReady) _ = node.JoinAsync();
     }
 
     /// <summary>Lists that are given from now on name another process of a member, as with gossip.</summary>
     public void Renew(char name) => _instances[name] = _instances.GetValueOrDefault(name) + 1;
+
+    /// <summary>A member starts at another address from now on, as a container does, and new lists name that.</summary>
+    public void Move(char name) => _moved.Add(name);
 
     /// <summary>Gives one node another list; it is in force when time goes on.</summary>
     public void SetAt(char name, string members) => _lists[$"{name}"].Set(MembersOf(members));
@@ -130,9 +144,19 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Ends a node: nothing listens at its address any more.</summary>
     public async Task StopAsync(char name)
     {
-        Transport.Set(TestCluster.MemberNamed($"{name}"), InProcessLink.Refused);
+        Transport.Set(MemberOf(name), InProcessLink.Refused);
         await this[name].DisposeAsync();
         _nodes.Remove($"{name}");
+    }
+
+    /// <summary>Sets the links between two sides, both ways.</summary>
+    public void SetLinks(string side, string otherSide, InProcessLink link)
+    {
+        foreach ((Member one, Member other) in MembersOf(side).SelectMany(_ => MembersOf(otherSide), ValueTuple.Create))
+        {
+            Transport.Set(one, other, link);
+            Transport.Set(other, one, link);
+        }
     }
 
     public Task PassAsync(double milliseconds) => Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time);
@@ -146,16 +170,10 @@ internal sealed class ChangingCluster : IAsyncDisposable
         entry is { } found ? Encoding.ASCII.GetString(found.Value.Span) : null;
 
     /// <summary>What a node has of a key itself, whether or not it owns it; null = nothing.</summary>
-    public async Task<string?> KeptAtAsync(char name, CacheKey key)
-    {
-        var header = new PeerHeader(this[name].Ring, Clock: 0, Final: true, NotAfter: 0);
-        var request = new PeerRequest(
-            PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
-        PeerReply reply = await this[name].Handler.AnswerAsync(request, TestContext.Current.CancellationToken);
-        return reply.Results[0] is { Status: PeerStatus.Found } found
+    public string? KeptAt(char name, CacheKey key) =>
+        this[name].OwnerFor(PinyonNodeOptions.DefaultGroup).Look(key) is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;
-    }
 
     /// <summary>Each slot has one holder, the one that the table names.</summary>
     public void ShouldBeSettled(string members)
@@ -178,10 +196,13 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private static SlotTable TableOf(string names) =>
         new(new MembershipSnapshot(names.Select(name => TestCluster.MemberNamed($"{name}"))));
 
+    private Member MemberOf(char name) =>
+        _moved.Contains(name) ? new Member($"{name}", $"{name}.moved:7946") : TestCluster.MemberNamed($"{name}");
+
     /// <summary>Capital letters have a weight of 0.</summary>
     private Member[] MembersOf(string names) => [.. names.Select(name =>
     {
-        Member member = TestCluster.MemberNamed($"{name}") with { Instance = _instances.GetValueOrDefault(name) };
+        Member member = MemberOf(name) with { Instance = _instances.GetValueOrDefault(name) };
         return char.IsUpper(name) ? new Member(member.Name, $"{member.Address}", weight: 0) : member;
     })];
 }

@@ -1,6 +1,7 @@
 using Pinyon.Cluster.Slots;
 using Pinyon.Peers;
 using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Handoff;
@@ -196,6 +197,48 @@ public sealed class HandoffFaultTests
         (await cluster.GetAsync('a', key)).ShouldBeNull();
         (await cluster.GetAsync('d', key)).ShouldBeNull();
     });
+
+    [Fact]
+    public void Slot_GivenToAMemberThatDoesNotOwnItAnyMore_GoesOnToItsOwner() => Run("ab", async cluster =>
+    {
+        // As if b had been lost, and returned just before.
+        var offer = new SlotGive(
+            SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", Receiver: 0, IsLeaving: true);
+        PeerResult answer = await AskAsync(offer);
+        await AskAsync(offer with { Receiver = answer.Version });
+        await cluster.PassAsync(1_000);
+
+        cluster.ShouldBeSettled("ab");
+
+        async Task<PeerResult> AskAsync(SlotGive give)
+        {
+            PeerRequest request = give.ToRequest(ring: 0, clock: give.Receiver, notAfter: ulong.MaxValue);
+            return (await cluster['a'].Handler.AnswerAsync(request, CancellationToken.None)).Results[0];
+        }
+    });
+
+    [Fact]
+    public void Removal_OfTheLastEntryWhileTheNextHolderIsSilent_ComesToItBeforeTheNodeEnds() =>
+        Run("ab", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));
+            await cluster.SetAsync('a', key, "old");
+            cluster.Transport.BeforeReply = async (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return;   // b has the entry now
+                cluster.Transport.BeforeReply = null;
+                cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Silent);
+                await cluster.On('a').RemoveAsync(key, Cancellation);
+            };
+
+            Task leave = cluster['a'].LeaveAsync(Cancellation);
+            await cluster.PassAsync(3_000);
+            cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Up);
+            await leave;
+            await cluster.StopAsync('a');
+
+            (await cluster.GetAsync('b', key)).ShouldBeNull();
+        });
 
     private static bool IsGift(PeerRequest request) =>
         request.Operation is PeerOperation.Give && request.Items[0].Expected != 0;

@@ -1,5 +1,5 @@
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Handoff;
@@ -35,7 +35,7 @@ public sealed class MovingFlightTests
         ChangingCluster.TextOf(await early).ShouldBe("only");
         ChangingCluster.TextOf(await late).ShouldBe("only");
         await cluster.PassAsync(5000);
-        (await cluster.KeptAtAsync('d', key)).ShouldBe("only");
+        cluster.KeptAt('d', key).ShouldBe("only");
         _loader.Calls.Count.ShouldBe(1);
     });
 
@@ -43,6 +43,8 @@ public sealed class MovingFlightTests
     public void Flight_BegunBeforeTheSlotWasGained_IsJoinedByNobodyAndNotKept() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+        (await LoadFinallyAsync(cluster, 'b', key)).Results[0].Status.ShouldBe(PeerStatus.Moved);
+        await cluster.PassAsync(1000);   // no news has come
         Task<PeerReply> redirected = LoadFinallyAsync(cluster, 'b', key);
         await CalledAsync(cluster, 1);
         await cluster.SetAsync('a', key, "written");
@@ -54,7 +56,7 @@ public sealed class MovingFlightTests
 
         (await redirected).Results[0].Value.ToArray().ShouldBe("old"u8.ToArray());
         ChangingCluster.TextOf(await get).ShouldBe("written");
-        (await cluster.KeptAtAsync('b', key)).ShouldBe("written");
+        cluster.KeptAt('b', key).ShouldBe("written");
     });
 
     [Fact]

@@ -1,6 +1,6 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Handoff;
@@ -27,7 +27,7 @@ public sealed class MovingReplicaTests
             await cluster.PassAsync(5000);
 
             (await cluster.GetAsync('c', Key)).ShouldBe("new");
-            (await cluster.KeptAtAsync('b', Key)).ShouldBe("new");
+            cluster.KeptAt('b', Key).ShouldBe("new");
         });
 
     [Fact]
@@ -39,18 +39,18 @@ public sealed class MovingReplicaTests
             release();
             await cluster.PassAsync(5000);
 
-            (await cluster.KeptAtAsync('b', Key)).ShouldBe("old");
-            (await cluster.KeptAtAsync('a', Key)).ShouldBe("old");
+            cluster.KeptAt('b', Key).ShouldBe("old");
+            cluster.KeptAt('a', Key).ShouldBe("old");
         });
 
     [Fact]
     public void Replica_ThatMissedAWrite_HasItWhenItCanBeReachedAgain() => RunWithAMissedWrite(async cluster =>
     {
-        (await cluster.KeptAtAsync('b', Key)).ShouldBe("one");
+        cluster.KeptAt('b', Key).ShouldBe("one");
 
         await ReachAgainAsync(cluster);
 
-        (await cluster.KeptAtAsync('b', Key)).ShouldBe("two");
+        cluster.KeptAt('b', Key).ShouldBe("two");
     });
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed class MovingReplicaTests
             await cluster.ChangeAsync("bc");
             await ReachAgainAsync(cluster);
 
-            (await cluster.KeptAtAsync('c', Key)).ShouldBe("three", "b was told by a, and c by b");
+            cluster.KeptAt('c', Key).ShouldBe("three", "b was told by a, and c by b");
         },
         ChangingCluster.Group(replicas: 2));
 

@@ -1,5 +1,5 @@
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Handoff;
@@ -29,9 +29,9 @@ public sealed class MovingSlotTests
             (write.IsCompleted, cluster['d'].View.IsMine(Key.Slot)).ShouldBe((false, false));
             await write;
 
-            (await cluster.KeptAtAsync('d', Key)).ShouldBe("new");
+            cluster.KeptAt('d', Key).ShouldBe("new");
             await cluster.PassAsync(5000);
-            (await cluster.KeptAtAsync('a', Key)).ShouldBeNull();
+            cluster.KeptAt('a', Key).ShouldBeNull();
         });
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class MovingSlotTests
             cluster.Transport.BeforeReply = (to, request) => new ValueTask(
                 request.Operation is PeerOperation.Replicate && to.Name != "d" ? replicated.Task : Task.CompletedTask);
             Task write = cluster.SetAsync('a', Key, "old");
-            (await cluster.KeptAtAsync('a', Key)).ShouldBe("old", "applied");
+            cluster.KeptAt('a', Key).ShouldBe("old", "applied");
             cluster.Set("abcd");
             await cluster.PassAsync(500);
 

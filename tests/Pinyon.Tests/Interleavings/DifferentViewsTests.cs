@@ -1,4 +1,6 @@
+using Pinyon.Cluster.Slots;
 using Pinyon.Peers;
+using Pinyon.Routing;
 using Pinyon.Tests.Handoff;
 
 namespace Pinyon.Tests.Interleavings;
@@ -29,6 +31,100 @@ public sealed class DifferentViewsTests
             }
 
             cluster.ShouldBeSettled("abcd");
+        });
+
+    [Fact]
+    public void Read_ThatBeganBeforeItsLostOwnerWasKnown_FindsTheStandIn() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            await cluster.SetAsync('b', Lost, "kept");
+            await cluster.StopAsync('a');
+            cluster.Start("c", "c", isReady: false);
+            Task<string?> read = cluster.GetAsync('c', Lost);
+
+            await cluster.ChangeAsync("abc");
+            await cluster['c'].JoinAsync();
+
+            (await read).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Write_WhoseMemberIsKilledAfterAnotherOneNamedIt_IsMadeAgain() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster['a'].LeaveAsync();
+            cluster.Transport.BeforeDelivery = async (member, request) =>
+            {
+                if (member.Name != "b" || request.Operation is not PeerOperation.Set) return;
+                await cluster.StopAsync('b');
+                await cluster.StopAsync('a');
+                throw new PeerException(PeerFailure.Unreachable, "The connection was reset.");
+            };
+
+            await cluster.SetAsync('c', Lost, "written");
+
+            (await cluster.GetAsync('c', Lost)).ShouldBe("written");
+        });
+
+    [Fact]
+    public void Write_WhenTheMemberThatGotItsSlotHasGivenItOnAndIsLost_FindsTheOwner() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster['c'].Views.ChangeAsync(
+                view => view.States.With(SlotSet.Of([Lost.Slot]), SlotState.Given, cluster['b'].Self));
+            await cluster.StopAsync('b');
+
+            await cluster.SetAsync('c', Lost, "written");
+
+            (await cluster.GetAsync('a', Lost)).ShouldBe("written");
+        });
+
+    [Fact]
+    public void Requests_OfANodeThatDoesNotKnowTheNewStandIn_AreMovedToIt() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'), ("bc", 'b'), ("bcd", 'd'));
+            await cluster.StopAsync('a');
+            cluster.Start("d", "abcd");
+            cluster.SetAt('b', "abcd");
+            await cluster.PassAsync(10_000);
+
+            await cluster.SetAsync('c', key, "written");
+
+            foreach (char name in "cbd") (await cluster.GetAsync(name, key)).ShouldBe("written");
+        });
+
+    [Fact]
+    public void Write_WhoseMemberIsKilledBeforeThisNodeKnowsIt_IsMadeAgain() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Start("d", "abcd");
+            cluster.SetAt('a', "abcd");
+            await cluster.PassAsync(10_000);
+            cluster.Transport.BeforeDelivery = async (member, request) =>
+            {
+                if (member.Name != "d" || request.Operation is not PeerOperation.Set) return;
+                await cluster.StopAsync('d');
+                throw new PeerException(PeerFailure.Unreachable, "The connection was reset.");
+            };
+
+            await cluster.SetAsync('c', Joined, "written");
+
+            (await cluster.GetAsync('a', Joined)).ShouldBe("written");
+        });
+
+    [Fact]
+    public void Read_ThatIsMovedToAnUnknownMemberAtItsSecondStep_FollowsIt() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'), ("bcd", 'd'));
+            await cluster.SetAsync('a', key, "value");
+            await cluster['a'].LeaveAsync();
+            cluster.Start("d", "bcd");
+            cluster.SetAt('b', "bcd");
+            while (!cluster['d'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("value");
         });
 
     [Theory]
@@ -75,6 +171,40 @@ public sealed class DifferentViewsTests
             haveJoined.SetResult();   // b only knows of c, and c names d
 
             (await read).ShouldBe("value");
+        });
+
+    [Fact]
+    public void Read_AtTheNextOwnerBeforeItKnowsOfTheChange_IsAnsweredByTheHolder() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', Lost, "value");
+            cluster.SetAt('c', "bc");
+            await cluster.PassAsync(1);
+            int gets = 0;
+            cluster.Transport.BeforeDelivery = (member, request) =>
+                member.Name == "a" && request.Operation is PeerOperation.Get && ++gets == 1
+                    ? throw new PeerException(PeerFailure.Unreachable, "The connection was reset.")
+                    : default;
+
+            Task<string?> read = cluster.GetAsync('c', Lost);
+            await cluster.PassAsync(100);
+            cluster.Set("bc");
+
+            (await read).ShouldBe("value");
+        });
+
+    [Fact]
+    public void Requests_ForASlotThatNoMemberWillEverHold_WaitOnlyAtFirst() =>
+        ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Start("a", "abcd", joins: false);   // it names d, which does not exist
+            cluster.Start("c", "abc", joins: false);
+            await cluster.SetAsync('c', Joined, "first");
+            TimeSpan began = cluster.Time.Elapsed;
+
+            (await cluster.GetAsync('c', Joined)).ShouldBe("first");
+
+            (cluster.Time.Elapsed - began).ShouldBeLessThan(TimeSpan.FromMilliseconds(50));
         });
 
     /// <summary>Each reads what each has written, and what was there before.</summary>

@@ -1,7 +1,7 @@
 using Pinyon.Entries;
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Handoff;
 

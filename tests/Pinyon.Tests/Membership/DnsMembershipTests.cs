@@ -1,8 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
 using Pinyon.Membership.Dns;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Membership;
 
@@ -10,6 +13,9 @@ namespace Pinyon.Tests.Membership;
 /// </summary>
 public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDisposable
 {
+    /// <summary>Where a process runs that has started before this one.</summary>
+    private const string Older = "10.0.0.99";
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     private readonly FakeTimeProvider _time = new();
@@ -34,7 +40,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         _asked++;
         if (_isBroken) throw new InvalidOperationException("A probe of the application's own.");
         return new(_living.TryGetValue(address.Host, out string? name)
-            ? new Member(name, $"{address}") { Instance = (ulong)_asked }
+            ? new Member(name, $"{address}") { Instance = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked }
             : null);
     }
 
@@ -119,6 +125,67 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         Answer("10.0.0.1", "10.0.0.2");
 
         Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.2:7946");
+    }
+
+    [Fact]
+    public async Task Join_WhileAnotherMemberStartsToo_WaitsForItAndNoLonger()
+    {
+        _answer = ["10.0.0.1", "10.0.0.2"];
+        _living.Remove("10.0.0.2");
+        await using DnsMembership source = Start(ResolveAsync);
+        Task join = source.JoinAsync(TestContext.Current.CancellationToken);
+        join.IsCompleted.ShouldBeFalse();
+
+        _living["10.0.0.2"] = "b";
+        _time.Advance(TimeSpan.FromMilliseconds(250));
+
+        await join;
+        source.Current.Members.Select(member => member.Name).ShouldBe(["a", "b"]);
+    }
+
+    [Fact]
+    public async Task Member_ThatAsksForItsSlots_IsLookedUpAfterAQuarterOfASecondAtMost()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = "a",
+            Membership = _source,
+            Transport = new InProcessTransport(_time),
+            MemoryBytes = 16 << 20,
+            TimeProvider = _time,
+        });
+        _answer = ["10.0.0.1", "10.0.0.2"];
+        var take = new SlotTake(SlotSet.All, "b", Instance: 1, IsStarting: true);
+
+        await node.Handler.AnswerAsync(take.ToRequest(ring: 1, clock: 0), TestContext.Current.CancellationToken);
+        Members.ShouldBe("a=10.0.0.1:7946", "it has just looked");
+        _time.Advance(TimeSpan.FromMilliseconds(250));
+
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        await _source.WatchAsync(limit.Token).FirstAsync(snapshot => snapshot.Members.Length == 2, limit.Token);
+    }
+
+    [Fact]
+    public async Task Join_WhereAnOlderNodeHasTheName_IsRefused()
+    {
+        (_answer, _living[Older]) = (["10.0.0.1", Older], "a");
+        await using DnsMembership source = Start(ResolveAsync);
+
+        var fault = await Should.ThrowAsync<NameTakenException>(() => source.JoinAsync());
+
+        fault.Other.Address.Host.ShouldBe(Older);
+    }
+
+    [Theory]
+    [InlineData(Older, true)]
+    [InlineData("10.0.0.3", false)]
+    public void Name_ThatAnotherNodeTurnsOutToHave_IsLeftToTheOlderOne(string address, bool stops)
+    {
+        _living[address] = "a";
+
+        Answer("10.0.0.1", address);
+
+        _source.NameTaken.IsCancellationRequested.ShouldBe(stops);
     }
 
     [Fact]

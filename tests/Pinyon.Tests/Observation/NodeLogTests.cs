@@ -1,5 +1,5 @@
 using Pinyon.Membership;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
 using Pinyon.Tests.Groups;
 
@@ -26,7 +26,8 @@ public sealed class NodeLogTests
         await node.Group("default").GetAsync(key, Token);
 
         log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
-        log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 cannot be reached: "));
+        log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 ")
+            && text.EndsWith(". The next member answers in its place."));
     }
 
     [Fact]
@@ -46,7 +47,7 @@ public sealed class NodeLogTests
         });
 
         membership.Set([both[0], both[1] with { State = MemberState.Suspect }]);
-        while (node.Members[1].State is not MemberState.Suspect) await Task.Yield();
+        await node.Views.CatchUpAsync();
         membership.Set([both[0], TestCluster.MemberNamed("c")]);
         string came = await log.WaitForAsync("1 MembersCame", Token);
         string left = await log.WaitForAsync("8 MembersLeft", Token);
@@ -54,6 +55,50 @@ public sealed class NodeLogTests
         came.ShouldStartWith("Members: 2, ring ");
         came.ShouldEndWith("New: c.", customMessage: "and not the suspect");
         left.ShouldEndWith("Gone: b.");
+    }
+
+    [Theory]
+    [InlineData(0)]   // this node stops owning slots, as after a join with UseCluster
+    [InlineData(1)]
+    public async Task Members_ThatRestartOrOwnNothing_AreNotGone(int weight)
+    {
+        var log = new RecordedLog();
+        Member other = TestCluster.MemberNamed("b") with { Instance = 1 };
+        var membership = new MutableMembership([TestCluster.MemberNamed("a"), other, TestCluster.MemberNamed("c")]);
+        await using var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = "a",
+            Membership = membership,
+            Transport = new InProcessTransport(TimeProvider.System),
+            MemoryBytes = 16 << 20,
+            LoggerFactory = log,
+        });
+
+        membership.Set([new Member("a", "a.test:7946", weight), other with { Instance = 2 }]);
+
+        (await log.WaitForAsync("1 MembersCame", Token)).ShouldEndWith("New: b.");
+        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldEndWith("Gone: c.");
+    }
+
+    [Fact]
+    public async Task Group_ThatTheOwnerLacks_IsLoggedOnceAMinute()
+    {
+        var log = new RecordedLog();
+        List<GroupOptions> groups = [new() { Name = "users" }];
+        await using var cluster = new TestCluster { LoggerFactory = log, Groups = groups };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        Group users = cluster.Start("a", members).Group("users");
+        groups[0] = new GroupOptions { Name = "default" };
+        cluster.Start("b", members);
+        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First();
+
+        for (int second = 0; second < 62; second++)
+        {
+            await Should.ThrowAsync<CacheException>(async () => await users.GetAsync(key, Token));
+            PassASecond(cluster);
+        }
+
+        log.Texts.Count(text => text.Contains("that this node lacks, the last one for 'users'.")).ShouldBe(2);
     }
 
     [Fact]

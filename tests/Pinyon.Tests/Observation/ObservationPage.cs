@@ -12,6 +12,7 @@ internal static class ObservationPage
         # Metrics, traces and events
 
         This page is generated: `PINYON_APPROVE=1 ./test.sh Pinyon.Tests` writes it anew.
+        [Monitoring](monitoring.md) shows how to collect all this.
 
         ## Metrics
 

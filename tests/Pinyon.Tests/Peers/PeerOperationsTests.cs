@@ -8,7 +8,7 @@ public sealed class PeerOperationsTests
 
     [Fact]
     public void Operations_AllHaveARow() => All.ShouldAllBe(operation => operation.IsRead() || operation.IsWrite()
-        || operation.IsForOwner() || operation.IsUrgent() || operation.HasLongReplies());
+        || operation.IsForOwner() || operation.IsForAll() || operation.IsUrgent() || operation.HasLongReplies());
 
     [Fact]
     public void Operations_DoNotContradictThemselves()

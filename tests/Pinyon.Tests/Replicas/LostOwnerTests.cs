@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Handoff;
 using Pinyon.Tests.Loading;
@@ -160,7 +160,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
             failure.ShouldBe(CacheFailure.OwnerUnreachable);
             (await cluster.GetAsync('c', key)).ShouldBeNull("reads are answered all the same");
-            (await cluster.KeptAtAsync('b', key)).ShouldBeNull();
+            cluster.KeptAt('b', key).ShouldBeNull();
         });
 
     [Fact]

@@ -4,7 +4,7 @@ using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 using Pinyon.Routing;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Replicas;

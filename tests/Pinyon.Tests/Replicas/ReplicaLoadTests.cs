@@ -1,6 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Replicas;

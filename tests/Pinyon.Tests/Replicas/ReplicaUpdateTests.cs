@@ -1,6 +1,6 @@
 using System.Text;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Replicas;
 

@@ -1,6 +1,6 @@
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Versions;
 
 namespace Pinyon.Tests.Replicas;

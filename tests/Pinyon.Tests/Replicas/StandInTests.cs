@@ -1,6 +1,6 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
 

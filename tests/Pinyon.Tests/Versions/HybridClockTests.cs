@@ -8,6 +8,34 @@ public sealed class HybridClockTests
     private readonly FakeTimeProvider _time = new();
 
     [Fact]
+    public void Next_AfterAnothersVersionOfTheSameMillisecond_IsAboveIt()
+    {
+        ulong theirs = new HybridClock(_time).Next();
+        var clock = new HybridClock(_time);
+
+        clock.Observe(theirs);
+
+        clock.Next().ShouldBeGreaterThan(theirs);
+    }
+
+    [Fact]
+    public void Now_OfMembersThatTalkManyTimesInAMillisecond_DoesNotRunAheadOfTheWallClock()
+    {
+        var one = new HybridClock(_time);
+        _time.Advance(TimeSpan.FromMicroseconds(500));
+        var other = new HybridClock(_time);
+
+        for (int i = 0; i < 10_000; i++)
+        {
+            _time.Advance(TimeSpan.FromMicroseconds(100));
+            one.Observe(other.Now);
+            other.Observe(one.Now);
+        }
+
+        HybridClock.Between(new HybridClock(_time).Now, one.Now).ShouldBe(TimeSpan.Zero);
+    }
+
+    [Fact]
     public void Next_WhileTimeStandsStill_Grows()
     {
         var clock = new HybridClock(_time);

@@ -41,5 +41,5 @@ internal sealed class LanePlaces
     public void GiveBack(PeerOperation operation) => Interlocked.Decrement(ref _taken[ClassOf(operation)]);
 
     private static int ClassOf(PeerOperation operation) =>
-        operation is PeerOperation.Load ? Loads : operation.IsUrgent() ? Urgent : Others;
+        operation.WaitsForLoads() ? Loads : operation.IsUrgent() ? Urgent : Others;
 }

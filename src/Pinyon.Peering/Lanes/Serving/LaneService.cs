@@ -36,6 +36,7 @@ internal sealed class LaneService : IDisposable
     private readonly ITimer _helloTimer;
     private readonly LaneInput _input = new();
     private readonly LaneOutput _output;
+    private readonly LaneCork _cork = new();
     private readonly LanePlaces _places = new();
     private readonly object _name = new();   // parked replies outlive the lane, and must not keep its buffers
     private readonly ConcurrentDictionary<uint, CancellationTokenSource> _waiting = [];
@@ -76,15 +77,8 @@ internal sealed class LaneService : IDisposable
         }
         else if (Version > 0 || TryBegin())
         {
-            _output.Cork();
-            LaneRead read;
-            while ((read = _input.Read(out LaneFrame frame, out ReadOnlyMemory<byte> message)) is LaneRead.Complete)
-            {
-                if (Volatile.Read(ref _isOver) != 0) return false;
-                Answer(frame, message);
-            }
-
-            _output.Uncork();
+            LaneRead read = AnswerAll();
+            if (Volatile.Read(ref _isOver) != 0) return false;
             if (read is LaneRead.Invalid) End("The client sent a frame that is longer than any of a lane.");
             CountMemory();
         }
@@ -125,6 +119,24 @@ internal sealed class LaneService : IDisposable
         Refuse($"The client speaks versions {hello.Peer.Oldest} to {hello.Peer.Newest} of the protocol, "
             + $"the server {self.Oldest} to {self.Newest}.");
         return false;
+    }
+
+    private LaneRead AnswerAll()
+    {
+        _cork.Hold();
+        try
+        {
+            while (true)
+            {
+                LaneRead read = _input.Read(out LaneFrame frame, out ReadOnlyMemory<byte> message);
+                if (read is not LaneRead.Complete || Volatile.Read(ref _isOver) != 0) return read;
+                Answer(frame, message);
+            }
+        }
+        finally
+        {
+            _cork.Release();
+        }
     }
 
     private void Answer(LaneFrame frame, ReadOnlyMemory<byte> message)
@@ -177,7 +189,7 @@ internal sealed class LaneService : IDisposable
         // 3  Most answers are there at once.
         long wait = request.Header.Wait;
         request.Patience = wait > 0 ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)) : Patience;
-        CancellationTokenSource? load = operation is PeerOperation.Load ? TakeSource() : null;
+        CancellationTokenSource? load = operation.WaitsForLoads() ? TakeSource() : null;
         ValueTask<PeerReply> answer = AskHandler(request, load?.Token ?? _closing.Token);
         if (answer.IsCompletedSuccessfully)
         {

@@ -22,8 +22,10 @@ internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions opt
 
     private void ReadOn()
     {
+        var cork = new LaneCork();
+
         // The system's clock: it measures how long threads are blocked, not how long calls take.
-        var turn = new LaneTurn(watch, () => LaneThread.Start(ReadOn, lane.End), TimeProvider.System);
+        var turn = new LaneTurn(watch, () => TakeOver(cork), TimeProvider.System);
         watch.Add(turn);
         try
         {
@@ -31,17 +33,24 @@ internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions opt
             bool isOurs = true;
             while (isOurs && !lane.IsOver)
             {
-                lane.Output.Uncork();
+                cork.Release();
                 int count = _stream!.Read(lane.Free.Span);
-                lane.Output.Cork();
+                cork.Hold();
                 lane.Receive(count, answered);
                 isOurs = turn.HandOver();
             }
         }
         finally
         {
+            cork.Release();
             watch.Remove(turn);
             turn.End();
         }
+    }
+
+    private void TakeOver(LaneCork blocked)
+    {
+        LaneThread.Start(ReadOn, lane.End);
+        blocked.Release();
     }
 }

@@ -22,8 +22,13 @@ internal sealed class LaneTurn(LaneWatch watch, Action readOn, TimeProvider time
     /// <summary>The number of hand-overs so far; shows <see cref="LaneWatch"/> that the lane is in use.</summary>
     public long Count { get; private set; }
 
-    /// <summary>Adds a call whose reply was read.</summary>
-    public void Add(LaneCall call) => _handover.Add(call);
+    /// <summary>Adds a call whose reply was read. A blocked caller is woken at once: the pool may have no thread
+    /// for it.</summary>
+    public void Add(LaneCall call)
+    {
+        if (call.IsBlocking) call.Complete();
+        else _handover.Add(call);
+    }
 
     /// <summary>Completes the added calls.</summary>
     /// <returns>Whether it is still this thread's turn.</returns>

@@ -32,7 +32,8 @@ internal static class MemberSettings
         Section = Section,
         Meaning = "A DNS name at whose addresses the members are, and the port at which all of them listen for peers.",
         Reason = "Few networks have such a name; Compose and headless services of Kubernetes do.",
-        Price = "No address in any configuration. The name is resolved every 5 s. A member that it no longer names is "
+        Price = "No address in any configuration. The name is resolved every 5 s, and when a member starts. "
+            + "A member that it no longer names is "
             + "asked itself, and keeps its slots while it answers; one that died keeps them until the name is updated.",
         Parser = ValueParsers.Taking<HostPort>("HOST:PORT, such as pinyon:7946", HostPort.TryParse),
     });
@@ -149,11 +150,12 @@ internal static class MemberSettings
         Flag = "--advertise",
         Shape = "HOST:PORT",
         Section = Section,
-        DefaultInWords = "this node's entry in the list, else the --peer address",
+        DefaultInWords = "this node's entry in the list, else the --peer-listen address",
         Meaning = "Where the other members connect to, if that is not where this node listens.",
         Reason = "The list of members already has it, and without one the members connect to where the node listens.",
         Price = "Needed with address translation or published container ports. A wrong one makes this node, and "
-            + "every key that it owns, unreachable for its peers.",
+            + "every key that it owns, unreachable for its peers. A node that listens on 0.0.0.0 or [::] needs it "
+            + "only if its machine has several such addresses besides loopback; a container usually has one.",
         Parser = ValueParsers.Taking<HostPort>(
             "HOST:PORT, such as cache1.example:7946 or [2001:db8::1]:7946", HostPort.TryParse),
     });
@@ -169,6 +171,20 @@ internal static class MemberSettings
             + "same file. Encryption costs CPU at every exchange between members. The file is read again every second, "
             + "and may have two lines while the secret changes.",
         Parser = ValueParsers.FileName,
+    });
+
+    public static readonly Setting<bool> MakeSecret = Row(new Setting<bool>
+    {
+        Flag = "--make-secret",
+        Shape = "on|off",
+        Section = Section,
+        Default = "off",
+        Alone = "on",
+        Meaning = "Writes a new secret to --peer-secret-file if that file does not exist.",
+        Reason = "Members on different machines would each make another one.",
+        Price = "Containers that share a volume need no step before their first start. A wrong file name is no longer "
+            + "noticed at the start: the node has a secret of its own, and the others refuse it.",
+        Parser = ValueParsers.Switch,
     });
 
     public static readonly Setting<string> PeerCert = Row(new Setting<string>
@@ -213,7 +229,7 @@ internal static class MemberSettings
         Section = Section,
         Default = "off",
         Alone = "on",
-        Meaning = "Allows any --peer address without a secret or certificates.",
+        Meaning = "Allows any --peer-listen address without a secret or certificates.",
         Reason = "Everyone who can connect to such an address can read and write all entries.",
         Price = "Saves the CPU of encryption, in a network that only members can reach.",
         Parser = ValueParsers.Switch,

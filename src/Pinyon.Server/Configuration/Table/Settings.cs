@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration.Table;
@@ -13,12 +14,15 @@ internal static class Settings
 {
     private const string NameAndAddresses = "Name and addresses";
     private const string Clients = "Encryption and rights of clients";
-    private const string Groups = "Groups";
+    private const string Groups = GroupSettings.Section;
     private const string MemoryAndLimits = "Memory and limits";
-    private const string Logs = "Logs";
+    private const string Logs = "Logs, metrics and traces";
 
     private static readonly string[] Sections =
-        [NameAndAddresses, Clients, MemberSettings.Section, Groups, MemoryAndLimits, Logs];
+    [
+        NameAndAddresses, Clients, MemberSettings.Section, Groups, DialectSettings.Section, MemoryAndLimits, Logs,
+        AliasSettings.Section,
+    ];
 
     private static readonly List<Setting> Table = [];
 
@@ -48,9 +52,9 @@ internal static class Settings
         Parser = ValueParsers.Taking<BindAddress>(BindAddress.Form, BindAddress.TryParse),
     });
 
-    public static readonly Setting<BindAddress> Peer = Row(new Setting<BindAddress>
+    public static readonly Setting<BindAddress> PeerListen = Row(new Setting<BindAddress>
     {
-        Flag = "--peer",
+        Flag = "--peer-listen",
         Shape = "[ADDR:]PORT",
         Section = NameAndAddresses,
         Default = "127.0.0.1:7946",
@@ -105,9 +109,10 @@ internal static class Settings
         DefaultInWords = "none, every client may do everything",
         Meaning = "The tokens of clients, with their rights; --new-token makes one.",
         Reason = "A first try needs none.",
-        Price = "Every request needs a token in its header: Authorization: Bearer TOKEN. GET needs the right read, "
-            + "other methods write, /statz, /explainz and /leavez admin; /healthz tells others only its status. The "
-            + "file is read again every second, has up to 1,000 tokens and only their hashes.",
+        Price = "Every request needs a token in its header: Authorization: Bearer TOKEN. GET needs the read right, "
+            + "other methods and /api/set and /setpeer write, /statz, /explainz, /leavez, /metrics and the dashboard "
+            + "admin; /healthz tells others only its status. The file is read again every second, has up to 1,000 "
+            + "tokens and only their hashes.",
         Parser = ValueParsers.FileName,
     });
 
@@ -118,16 +123,14 @@ internal static class Settings
             Shape = "NAME[=FROM],...",
             Section = Groups,
             DefaultInWords = "only the group default",
-            Meaning = "Groups besides the default one; FROM is http://HOST/PATH/{key} or file:DIRECTORY.",
+            Meaning = "Groups besides the default one; FROM is a URL with {key}, file:DIRECTORY or a database.",
             Reason = "For keys and values that clients set, one group is enough.",
             Price = "A missing key of a group with FROM is loaded from there, once in the cluster; every member "
-                + "needs the same list. ;WORD=VALUE may follow, where WORD is one of ttl, idle, "
-                + "not-found, refresh, grace, load-timeout, max-loads, max-load (at most 64MB), jitter, share, "
-                + "replicas (further members that keep every entry, 0 to 3), eviction (w-tinylfu, lru, midpoint-lru "
-                + "or s3-fifo) and hot (copies of hot keys, on or off): "
+                + "needs the same list. The words of a group may follow, each as ;WORD=VALUE: "
                 + "users=https://origin.example/users/{key};ttl=60s;share=2. The list may configure the group "
-                + "default: default;replicas=1.",
-            Parser = Values.GroupList.Parse,
+                + "default: default;replicas=1. In place of the list there may be a JSON object, in a file or as the "
+                + """value: {"users": {"From": "file:/srv/users", "Ttl": "60s"}}.""",
+            Parser = Configuration.Groups.GroupList.Parse,
         });
 
     public static readonly Setting<bool> Demo = Row(new Setting<bool>
@@ -253,6 +256,20 @@ internal static class Settings
         Parser = ValueParsers.Duration,
     });
 
+    public static readonly Setting<long> HandoffRate = Row(new Setting<long>
+    {
+        Flag = "--handoff-rate",
+        Shape = "SIZE",
+        Section = MemoryAndLimits,
+        Default = "1GB",
+        Lowest = "1KB",
+        Meaning = "How much of its entries a node brings to others in a second, at most.",
+        Reason = "About what a network of 10 Gbit/s carries.",
+        Price = "Lower leaves more of the network and the processor to clients when members change, at the expense of "
+            + "longer joins and stops: what a stop has not brought within --handoff-time is lost.",
+        Parser = ValueParsers.Size,
+    });
+
     public static readonly Setting<bool> LogFormat = Row(new Setting<bool>
     {
         Flag = "--log-format",
@@ -278,10 +295,53 @@ internal static class Settings
         Parser = ValueParsers.OneOf<LogLevel>(),
     });
 
+    public static readonly Setting<Uri> Otlp = Row(new Setting<Uri>
+    {
+        Flag = "--otlp",
+        Shape = "URL",
+        Section = Logs,
+        DefaultInWords = "OTEL_EXPORTER_OTLP_ENDPOINT, or none",
+        Meaning = "The OpenTelemetry collector that gets metrics, traces and logs.",
+        Reason = "A node sends nothing unless it is asked to.",
+        Price = "Every request is timed and sampled, which costs CPU. What the collector does not take is dropped.",
+        Parser = ValueParsers.Taking("an address such as http://collector:4318", static (string text, out Uri url) =>
+            Uri.TryCreate($"{text.TrimEnd('/')}/", UriKind.Absolute, out url!)
+            && url is { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" }),
+    });
+
+    public static readonly Setting<bool> OtlpProtocol = Row(new Setting<bool>
+    {
+        Flag = "--otlp-protocol",
+        Shape = "NAME",
+        Section = Logs,
+        DefaultInWords = "OTEL_EXPORTER_OTLP_PROTOCOL, or http/protobuf",
+        Meaning = "What the collector speaks: http/protobuf or grpc.",
+        Reason = "OpenTelemetry recommends it, and every proxy passes it on.",
+        Price = "Collectors usually take http/protobuf on port 4318, and grpc on 4317.",
+        Parser = ValueParsers.OneOf(["http/protobuf", "grpc"], static (string name, out bool isGrpc) =>
+            (isGrpc = name == "grpc") || name == "http/protobuf"),
+    });
+
+    public static readonly Setting<double> TraceShare = Row(new Setting<double>
+    {
+        Flag = "--trace-share",
+        Shape = "NUMBER",
+        Section = Logs,
+        Default = "0.01",
+        Lowest = "0",
+        Highest = "1",
+        Meaning = "With --otlp: the share of requests without a traceparent that are traced.",
+        Reason = "A cache answers far more requests than a collector wants to keep.",
+        Price = "Higher finds rare requests, at the expense of some microseconds and up to four spans for each.",
+        Parser = ValueParsers.Number,
+    });
+
     /// <summary>Every setting, by section.</summary>
     public static IReadOnlyList<Setting> All { get; } =
     [
-        .. Table.Concat(MemberSettings.All).OrderBy(setting => Array.IndexOf(Sections, setting.Section)),
+        .. Table.Concat(MemberSettings.All).Concat(DialectSettings.All).Concat(AliasSettings.All)
+            .Concat(GroupSettings.All)
+            .OrderBy(setting => Array.IndexOf(Sections, setting.Section)),
     ];
 
     // Static fields are initialized in the order of the source: the table comes first.

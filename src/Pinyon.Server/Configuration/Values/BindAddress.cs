@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.AspNetCore;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;
@@ -45,6 +45,15 @@ internal readonly record struct BindAddress(IPAddress Address, int Port)
         return new HostPort(reachable.ToString(), Port);
     }
 
+    /// <summary>This port at the only address that other machines could use; null: there are none or several.</summary>
+    public BindAddress? AtOnlyOneOf(IEnumerable<IPAddress> addresses)
+    {
+        AddressFamily family = Address.AddressFamily;
+        IPAddress[] usable =
+            [.. addresses.Where(ip => ip.AddressFamily == family && !IPAddress.IsLoopback(ip) && !ip.IsIPv6LinkLocal)];
+        return usable is [{ } only] ? new BindAddress(only, Port) : null;
+    }
+
     /// <summary>Whether one machine cannot listen on both.</summary>
     public bool CollidesWith(BindAddress other) =>
         Port == other.Port && (IsEveryAddress || other.IsEveryAddress || Address.Equals(other.Address));
@@ -66,7 +75,7 @@ internal readonly record struct BindAddress(IPAddress Address, int Port)
         {
             return $"cannot listen at {this}: " + exception.SocketErrorCode switch
             {
-                SocketError.AddressAlreadyInUse => "the port is in use",
+                SocketError.AddressAlreadyInUse => "the port is in use; choose another one",
                 SocketError.AddressNotAvailable => $"{Address} is not an address of this machine",
                 SocketError.AccessDenied => $"the system does not allow this user to take port {Port}",
                 _ => exception.Message.TrimEnd('.'),
@@ -77,7 +86,8 @@ internal readonly record struct BindAddress(IPAddress Address, int Port)
     /// <summary>Writes <c>ADDR:PORT</c>, an IPv6 address in brackets.</summary>
     public override string ToString() => ToEndPoint().ToString();
 
-    private static IPAddress? AddressOf(string host)
+    /// <summary>Reads ADDR: an IP address, that of IPv6 in brackets, or localhost. Null if it is none.</summary>
+    public static IPAddress? AddressOf(string host)
     {
         if (host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
         {

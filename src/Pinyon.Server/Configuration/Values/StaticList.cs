@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using Pinyon.AspNetCore;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;

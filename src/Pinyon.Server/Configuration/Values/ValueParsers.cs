@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Net;
 using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;
@@ -12,6 +13,11 @@ internal static class ValueParsers
     public static Func<string, Parsed<int>> WholeNumber { get; } = Taking<int>(
         "a whole number",
         (string text, out int value) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out value));
+
+    public static Func<string, Parsed<int>> Percent { get; } = Taking<int>(
+        "a whole percentage such as 37",
+        (string text, out int value) => int.TryParse(
+            text.EndsWith('%') ? text[..^1] : text, NumberStyles.None, CultureInfo.InvariantCulture, out value));
 
     public static Func<string, Parsed<double>> Number { get; } = Taking<double>(
         "a number such as 0.5",
@@ -33,6 +39,17 @@ internal static class ValueParsers
         "1 to 64 characters without a slash",
         (string text, out string value) => (value = text).Length is > 0 and <= 64
             && !string.IsNullOrWhiteSpace(text) && !text.Contains('/', StringComparison.Ordinal));
+
+    public static Func<string, Parsed<IPAddress>> Address { get; } = Taking<IPAddress>(
+        "an IP address such as 127.0.0.1",
+        (string text, out IPAddress value) =>
+            (value = (BindAddress.AddressOf(text) ?? BindAddress.AddressOf($"[{text}]"))!) is not null);
+
+    /// <summary>A prefix of HTTP paths, which is returned without its first slash and with its last one.</summary>
+    public static Func<string, Parsed<string>> BasePath { get; } = Taking<string>(
+        "a path of letters, digits and -._~ such as /cache",
+        (string text, out string value) => (value = $"{text.Trim('/')}/").Length > 1
+            && text.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '-' or '.' or '_' or '~'));
 
     public static Func<string, Parsed<bool>> Switch { get; } = Taking<bool>("on or off", TryParseSwitch);
 

@@ -40,11 +40,15 @@ internal static class ConnectionLimit
             provider.GetRequiredService<TimeProvider>()));
     }
 
-    /// <summary>Gives the places of connections back when they end.</summary>
+    /// <summary>Gives the places of connections back when they end, or their clients do not read.</summary>
     public static void GiveBackPlaces(this ListenOptions listen) => listen.Use(next => async connection =>
     {
         using ConnectionQueue.Ticket? ticket = connection.Features.Get<ConnectionQueue.Ticket>();
+        var time = listen.ApplicationServices.GetRequiredService<TimeProvider>();
+        var output = new ClientOutput(connection, ticket, time);
+        connection.Transport = output;
         await next(connection);
+        await output.CloseAsync();
     });
 
     /// <summary>Changes how much the system holds for the connection of a request.</summary>

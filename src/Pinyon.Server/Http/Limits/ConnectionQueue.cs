@@ -5,7 +5,7 @@ namespace Pinyon.Server.Http.Limits;
 /// </summary>
 internal sealed class ConnectionQueue(int capacity)
 {
-    // A connection either *serves* a request or *waits* for the client to send one, including its body. Waiting
+    // A connection either *serves* a request or *waits* for the client, to send all of one or to read. Waiting
     // connections are in a list, the longest waiting first. A connection beyond the capacity closes the first of the
     // list: ten thousand silent clients only displace each other, and a client that sends its request at once is
     // served. When no connection waits, all are being served, and the new one is refused.

@@ -18,7 +18,11 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
     /// <summary>Bytes that every connection may hold, even when the limit on all bodies is reached.</summary>
     private const int SmallSize = 16 << 10;
 
+    /// <summary>Buffers of this size take longer to fill than a collection of the node's small heap.</summary>
+    private const int LargeSize = 8 << 20;
+
     private long _reserved;
+    private long _dropped;
 
     /// <summary>Bytes of bodies in flight.</summary>
     public long Reserved => Interlocked.Read(ref _reserved);
@@ -74,6 +78,14 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
     }
 
     public void Release(int bytes) => Interlocked.Add(ref _reserved, -bytes);
+
+    /// <summary>A buffer is garbage now. Left alone, the collector lets several times the limit pile up.</summary>
+    public void Drop(int bytes)
+    {
+        if (bytes < LargeSize || Interlocked.Add(ref _dropped, bytes) < maxTotalBytes / 4) return;
+        Interlocked.Exchange(ref _dropped, 0);
+        GC.Collect();
+    }
 
     private static bool IsPlain(StringValues encoding) =>
         encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));

@@ -6,7 +6,7 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
     private byte[] _buffer = [];
     private int _length;
 
-    public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
+    public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
     /// <summary>The buffer for the next bytes.</summary>
     public Memory<byte> Free => _buffer.AsMemory(_length);
@@ -21,14 +21,17 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
             return false;
         }
 
+        int before = _buffer.Length;
         Array.Resize(ref _buffer, size);
+        bodies.Drop(before);
         return true;
     }
 
     public void Dispose()
     {
-        bodies.Release(_buffer.Length);
-        _buffer = [];
-        _length = 0;
+        int size = _buffer.Length;
+        (_buffer, _length) = ([], 0);
+        bodies.Release(size);
+        bodies.Drop(size);
     }
 }

@@ -15,6 +15,7 @@ internal sealed class HeldLease(ulong ring, ulong number, long id)
     private long _end;
     private long _askAt;
     private long _usedAt = long.MinValue / 2;
+    private volatile bool _isReplaced;
 
     public ulong Ring { get; } = ring;
 
@@ -23,7 +24,10 @@ internal sealed class HeldLease(ulong ring, ulong number, long id)
     public long Id { get; } = id;
 
     /// <summary>Whether copies under it are valid at this moment.</summary>
-    public bool IsHeld(long now) => now < Volatile.Read(ref _end);
+    public bool IsHeld(long now) => now < Volatile.Read(ref _end) && !_isReplaced;
+
+    /// <summary>Ends it early: the owner has granted another one.</summary>
+    public void Replace() => _isReplaced = true;
 
     /// <summary>Whether a third of its time has passed, so that it should be renewed.</summary>
     public bool IsDue(long now) => now >= Volatile.Read(ref _askAt);

@@ -38,6 +38,7 @@ internal sealed class HeldLeases(LeaseCounts counts)
             var fresh = new HeldLease(ring, grant.Number, counts.NextId());
             if (Interlocked.CompareExchange(ref _current, fresh, known) == known)
             {
+                known?.Replace();
                 CountIfLost(known, ring, now);
                 return Extended(fresh, grant, sentAt);
             }

@@ -64,7 +64,7 @@ internal sealed class SlotGate
         var quiet = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Volatile.Write(ref _quiet, quiet);
         int entered = 0;
-        foreach (int slot in moved.Slots()) entered += NextEpoch(ref _slots[slot]);
+        foreach (int slot in moved) entered += NextEpoch(ref _slots[slot]);
 
         // Writes that left since were counted below zero, so the number is zero here only if all did.
         if (Interlocked.Add(ref _leaving, entered) == 0) quiet.TrySetResult();

@@ -19,14 +19,15 @@ internal sealed class SlotStates
     //   held      answered, whatever the table says
     //   awaited   moved, to the holder as far as it is known; else to this node itself, which means "in a moment"
     //   given     moved, also if the request is final: the next holder has all, and this node what is left
-    //   other's   moved to the owner by the table; answered if the request is final (R1)
+    //   other's   moved to the owner by the table; answered if the request is final (R1), unless it may be on its way
     //
     // After a split several members hold a slot. If one of them has brought what it had, and the table names another
     // owner before the others have, this node holds the slot: what was brought is nowhere else, and has to go on.
 
     private readonly SlotSet _held, _awaited, _given;
 
-    /// <summary>Awaited slots of which one of several holders has brought what it had.</summary>
+    /// <summary>Awaited slots of which one of several holders has brought what it had, or for which this node has
+    /// stood in.</summary>
     private readonly SlotSet _parts;
 
     /// <summary>Slots that other members hold than the table says, as far as these are known: few, if any.</summary>
@@ -41,15 +42,25 @@ internal sealed class SlotStates
         SlotSet own = slots.At(self, rank: 0);
         _held = first is SlotState.Held ? own : SlotSet.Empty;
         _awaited = first is SlotState.Awaited ? own : SlotSet.Empty;
-        _given = _parts = SlotSet.Empty;
+        _given = _parts = Spare = SlotSet.Empty;
         _holders = [];
     }
 
     private SlotStates(
-        SlotSet held, SlotSet awaited, SlotSet given, SlotSet parts, ImmutableArray<(Member, SlotSet)> holders)
+        SlotSet held,
+        SlotSet awaited,
+        SlotSet given,
+        SlotSet parts,
+        SlotSet spare,
+        ImmutableArray<(Member, SlotSet)> holders)
     {
         (_held, _awaited, _given, _parts, _holders) = (held, awaited, given, parts & awaited, holders);
+        Spare = spare - held - awaited;
     }
+
+    /// <summary>Slots in whose order this node has moved back from a replica's place. It keeps their entries for now,
+    /// also in groups that have fewer replicas than its new place needs (R9).</summary>
+    public SlotSet Spare { get; }
 
     public SlotState this[int slot] =>
         _held.Contains(slot) ? SlotState.Held
@@ -83,7 +94,8 @@ internal sealed class SlotStates
     /// <summary>The states after members have changed.</summary>
     /// <param name="slots">The next table.</param>
     /// <param name="self">The place of this node in it; negative if it owns nothing.</param>
-    public SlotStates Follow(SlotTable slots, int self)
+    /// <param name="displaced">Slots that become <see cref="Spare"/>.</param>
+    public SlotStates Follow(SlotTable slots, int self, SlotSet displaced)
     {
         SlotSet own = slots.At(self, rank: 0);
         SlotSet lost = _awaited - own;
@@ -92,12 +104,17 @@ internal sealed class SlotStates
             awaited: own - _held,
             given: (_given - own) | (lost - _parts),
             _parts,
+            Spare | displaced,
             holders: []);
     }
 
     /// <summary>The same after one of several holders has brought what it had of some awaited slots.</summary>
     public SlotStates WithPartOf(SlotSet slots) =>
-        slots.IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts | slots, _holders);
+        slots.IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts | slots, Spare, _holders);
+
+    /// <summary>The same after some slots have ceased to be <see cref="Spare"/>.</summary>
+    public SlotStates WithoutSpare(SlotSet slots) =>
+        (slots & Spare).IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts, Spare - slots, _holders);
 
     /// <summary>The same with some slots in another state.</summary>
     /// <param name="slots">The slots.</param>
@@ -114,6 +131,7 @@ internal sealed class SlotStates
             state is SlotState.Awaited ? _awaited | slots : _awaited - slots,
             state is SlotState.Given ? _given | slots : _given - slots,
             _parts,
+            Spare,
             holder is null ? [.. others] : [.. others, (holder, slots)]);
     }
 }

@@ -1,3 +1,4 @@
+using Pinyon.Cluster;
 using Pinyon.Peers;
 
 namespace Pinyon.Groups.Calls;
@@ -11,11 +12,15 @@ internal readonly record struct Answer(PeerResult Result, CacheException? Error 
     /// </summary>
     public int Rank { get; init; }
 
+    /// <summary>The link by which no answer came; null if one came, or a stranger was asked.</summary>
+    public MemberLink? Link { get; init; }
+
     /// <summary>Whether it was read at a member that stands in for the owner.</summary>
     public bool IsStandInRead(PeerOperation operation) => Rank > 0 && Error is null && operation.IsRead();
 
     /// <summary>Whether another member may have the answer: this one is lost, or it refused (R6).</summary>
-    public bool IsLost => (Rank >= 0 && Error is { Failure: CacheFailure.OwnerUnreachable }) || IsRefused;
+    public bool IsLost =>
+        ((Rank >= 0 || Link is not null) && Error is { Failure: CacheFailure.OwnerUnreachable }) || IsRefused;
 
     /// <summary>Whether another member named the one that was asked, and that one is lost and has done nothing.
     /// </summary>

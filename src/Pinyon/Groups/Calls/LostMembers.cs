@@ -5,8 +5,9 @@ using Pinyon.Peers.Batches;
 namespace Pinyon.Groups.Calls;
 
 /// <summary>Decides what is asked again after a member was lost, where, and when (R5, R6).</summary>
+/// <param name="views">The cluster.</param>
 /// <param name="node">This node.</param>
-internal sealed class LostMembers(NodeContext node)
+internal sealed class LostMembers(ViewPublisher views, NodeContext node)
 {
     // Every link remembers whether its member is down, so what was lost with a member goes where the links say: to the
     // next member in the slot's order, or to the same one over a new connection. When depends on what was asked:
@@ -43,7 +44,7 @@ internal sealed class LostMembers(NodeContext node)
             Answer answer = call.Answers[place];
             int slot = call.Items[place].Key.Slot;
             if (answer.IsRefused) doubtful.UnionWith(call.View.LinksBefore(slot, answer.Rank));
-            if (!IsWriteOf(call, answer) || call.View.LinkAt(slot, answer.Rank) is not { } link) continue;
+            if (!IsWriteOf(call, answer) || answer.Link is not { } link) continue;
             (answer.WasSilent ? silent : broken).Add(link);
         }
 
@@ -52,11 +53,13 @@ internal sealed class LostMembers(NodeContext node)
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (silent.Count > 0)
         {
+            if (!call.IsShortAndPlain) return [];   // it may be applied until its deadline
             long past = call.SentAt + (long)AttemptTime.TotalMilliseconds + 1;
             if (past - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];
             await node.Time.UntilAsync(past, cancellationToken);
         }
 
+        call.View = views.Current;
         List<Batch<OwnerTarget>> next = call.Batches(place => NextOf(call, place, broken));
         bool wasRefused = next.Exists(batch => call.Answers[batch.Places[0]].IsRefused);
         if (wasRefused) await Task.Delay(RefusalPause, node.TimeProvider, cancellationToken);
@@ -70,8 +73,7 @@ internal sealed class LostMembers(NodeContext node)
     {
         Answer answer = call.Answers[place];
         if (!answer.IsLost) return null;
-        bool mayBeApplied = IsWriteOf(call, answer)
-            && call.View.LinkAt(call.Items[place].Key.Slot, answer.Rank) is { } link && broken.Contains(link);
+        bool mayBeApplied = IsWriteOf(call, answer) && answer.Link is { } link && broken.Contains(link);
         if (mayBeApplied) return null;
 
         if (IsWriteOf(call, answer)) call.NoteUnanswered(place);

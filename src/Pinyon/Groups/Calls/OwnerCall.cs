@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Leases;
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Batches;
@@ -6,7 +7,7 @@ using Pinyon.Peers.Batches;
 namespace Pinyon.Groups.Calls;
 
 /// <summary>A request on its way: what is asked, and what has been answered so far.</summary>
-/// <param name="View">The view by which owners are chosen.</param>
+/// <param name="View">The view when it begins.</param>
 /// <param name="Operation">What to do with each item.</param>
 /// <param name="Items">The keys.</param>
 /// <param name="Deadline">When all must be over.</param>
@@ -22,11 +23,15 @@ internal sealed record OwnerCall(
     /// <summary>Strangers to which one request is taken.</summary>
     public const int MaxStrangers = 64;
 
+    private readonly ClusterView _first = View;
     private HashSet<Member>? _strangers;
     private HashSet<Member>? _lost;
 
     /// <summary>The places of a request with one item.</summary>
     public static List<int> First { get; } = [0];
+
+    /// <summary>The view by which owners are chosen: what is asked again follows the newest one.</summary>
+    public ClusterView View { get; set; } = View;
 
     /// <summary>One for each item.</summary>
     public Answer[] Answers { get; } = new Answer[Items.Count];
@@ -39,6 +44,9 @@ internal sealed record OwnerCall(
 
     /// <summary>When a member was last sent a write of it, on this node's monotonic clock.</summary>
     public long SentAt { get; set; }
+
+    /// <summary>The lease under which the first level may keep the only item; null if it may not.</summary>
+    public HeldLease? Lease { get; set; }
 
     /// <summary>Whether the caller reads a long value in pieces itself; only for one item.</summary>
     public bool Opens { get; init; }
@@ -59,7 +67,8 @@ internal sealed record OwnerCall(
         }
     }
 
-    public bool IsFound(int place) => Answers[place] is { Error: null, Result.Status: PeerStatus.Found };
+    public bool IsFound(int place) =>
+        Answers[place] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };
 
     public IReadOnlyList<PeerItem> ItemsAt(IReadOnlyList<int> places) =>
         places.Count == Items.Count ? Items : [.. places.Select(place => Items[place])];
@@ -127,29 +136,30 @@ internal sealed record OwnerCall(
         foreach (int place in places)
         {
             CacheException error = Failures.From(exception, Operation, Items[place]);
-            Answers[place] = new Answer(default, error) { Rank = target.RankAsked };
+            Answers[place] = new Answer(default, error) { Rank = target.RankAsked, Link = target.Link };
         }
     }
 
     /// <summary>What was moved, by the owners that were named. If such a one is lost, the member that named
     /// it has yet to see that, or to go on without it: this node's view says once more who is asked.</summary>
-    /// <param name="isAgain">It was moved before: no more strangers are followed.</param>
-    /// <param name="now">Who is a stranger: members may have joined since the request began.</param>
-    public List<Batch<OwnerTarget>> Moved(bool isAgain, ClusterView now)
+    /// <param name="now">The present view: members may have changed since the request began.</param>
+    public List<Batch<OwnerTarget>> Moved(ClusterView now)
     {
-        bool isRead = Operation.IsRead();
+        bool isRead = Operation.IsRead() || Operation.IsOfRight();
         if (!Array.Exists(Answers, answer => answer.Result.Status is PeerStatus.Moved || answer.IsNamedLost(isRead)))
         {
             return [];
         }
 
+        View = now;
+        bool isAgain = _strangers?.Count > (_lost?.Count ?? 0);   // a stranger leads to no further one
         return Batches(place =>
         {
             Answer answer = Answers[place];
             if (answer.IsNamedLost(isRead)) NoteUnanswered(place);
             else if (answer is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
             return answer.Result.Owner is { } owner && _lost?.Contains(owner) != true
-                ? TargetOf(owner, isAgain, now)
+                ? TargetOf(owner, isAgain)?.InPlace(answer.Result.Flags)
                 : TargetOf(place).AsFinal();
         });
     }
@@ -169,10 +179,10 @@ internal sealed record OwnerCall(
         return highest;
     }
 
-    private OwnerTarget? TargetOf(Member owner, bool isAgain, ClusterView now)
+    private OwnerTarget? TargetOf(Member owner, bool isAgain)
     {
         if (owner.Name == View.Self.Name) return new OwnerTarget(null, Final: true);
-        if ((View.Find(owner) ?? now.Find(owner)) is { } link) return new OwnerTarget(link, Final: true);
+        if ((View.Find(owner) ?? _first.Find(owner)) is { } link) return new OwnerTarget(link, Final: true);
         _strangers ??= [];
         return _strangers.Contains(owner) || (!isAgain && _strangers.Count < MaxStrangers && _strangers.Add(owner))
             ? new OwnerTarget(null, owner, Final: true)

@@ -45,8 +45,7 @@ internal sealed class OwnerRequests(
             while (open.Count > 0)
             {
                 Sent sent = Begin(call, open, batch.Target, ++tries);
-                PeerReply reply = await SendAsync(
-                    batch.Target, sent.Request, call.Deadline.Remaining, cancellationToken);
+                PeerReply reply = await SendAsync(call, batch.Target, sent.Request, cancellationToken);
                 if (!call.Opens && reply.IsStreamed) reply = await ReadToEndAsync(call, reply, cancellationToken);
                 open = End(call, open, batch.Target, sent, reply);
             }
@@ -90,7 +89,7 @@ internal sealed class OwnerRequests(
         ulong now = node.Clock.Now;
         ulong first = Math.Max(now, call.LastRefusal(places));
         ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(first, LimitOf(call)) : 0;
-        long wait = call.Operation is PeerOperation.Load ? (long)call.Deadline.Patience.TotalMilliseconds : 0;
+        long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.Patience.TotalMilliseconds : 0;
         var header = new PeerHeader(call.View.Ring, now, target.Final, notAfter, wait) { StandIn = target.Rank };
         CopyRequest copied = default;
         if (call.Operation.MayBeCopied() && copies is not null && target is { Rank: 0, Link: { } link })
@@ -107,7 +106,7 @@ internal sealed class OwnerRequests(
     public IReadOnlyList<int> End(
         OwnerCall call, IReadOnlyList<int> places, OwnerTarget target, in Sent sent, PeerReply reply)
     {
-        if (target.Link is { } link) copies?.Take(sent.Copies, link, sent.Request, reply);
+        if (target.Link is { } link) call.Lease = copies?.Take(sent.Copies, link, sent.Request, reply);
         if (call.Operation.IsRead()) CountReads(reply);
         return call.Take(places, reply, target, mayRepeat: sent.Tries < PeerRequest.MaxLate);
     }
@@ -132,26 +131,47 @@ internal sealed class OwnerRequests(
     }
 
     private ValueTask<PeerReply> SendAsync(
-        OwnerTarget target, PeerRequest request, TimeSpan limit, CancellationToken cancellationToken) =>
+        OwnerCall call, OwnerTarget target, PeerRequest request, CancellationToken cancellationToken) =>
         target.Link is { } link
-            ? link.AskAsync(request, limit, cancellationToken)
-            : AskStrangerAsync(target, request, limit, cancellationToken);
+            ? link.AskAsync(request, call.Deadline.Remaining, cancellationToken)
+            : AskStrangerAsync(call, target, request, cancellationToken);
 
     private async ValueTask<PeerReply> AskStrangerAsync(
-        OwnerTarget target, PeerRequest request, TimeSpan limit, CancellationToken cancellationToken)
+        OwnerCall call, OwnerTarget target, PeerRequest request, CancellationToken cancellationToken)
     {
         using IPeer stranger = views.Connect(target.Stranger!);
         node.Counters.PeerCalls.Add(1);
         try
         {
-            PeerReply reply = await stranger.AskAsync(request, limit, cancellationToken);
+            PeerReply reply = await stranger.AskAsync(request, call.Deadline.Remaining, cancellationToken);
             node.Clock.Observe(reply.Clock);
             return reply.IsStreamed ? await reply.ReadToEndAsync(cancellationToken) : reply;   // before it is closed
         }
-        catch (PeerException)
+        catch (PeerException fault)
         {
             node.Counters.PeerErrors.Add(1);
+            bool isBroken = fault is { Failure: PeerFailure.Unreachable, IsSilence: false, WasNeverSent: false };
+            if (isBroken && call.Operation.IsWrite() && call.IsShortAndPlain)
+            {
+                await ThrowIfGoneAsync(stranger, call.Deadline, cancellationToken);
+            }
+
             throw;
+        }
+    }
+
+    // A plain write may be made again if the process that got it is gone (R5). Of a member, its link tells that.
+    private async Task ThrowIfGoneAsync(IPeer stranger, Deadline until, CancellationToken cancellationToken)
+    {
+        var header = new PeerHeader(Ring: 0, node.Clock.Now, Final: false, NotAfter: 0);
+        try
+        {
+            var ping = new PeerRequest(PeerOperation.Renew, group, header, []);
+            await stranger.AskAsync(ping, until.Remaining, cancellationToken);
+        }
+        catch (PeerException fault) when (!fault.IsGone)
+        {
+            // It may live, and have applied the write.
         }
     }
 
@@ -161,7 +181,7 @@ internal sealed class OwnerRequests(
         {
             switch (reply.Results[i].Status)
             {
-                case PeerStatus.Found or PeerStatus.NotFound:
+                case PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Unchanged:
                     counters.PeerLoads.Add(1);
                     break;
                 case PeerStatus.LoadFailed or PeerStatus.Busy or PeerStatus.TimedOut:

@@ -12,10 +12,14 @@ internal readonly record struct OwnerTarget(
     MemberLink? Link, Member? Stranger = null, bool Final = false, int Rank = 0)
 {
     /// <inheritdoc cref="Answer.Rank"/>
-    public int RankAsked => Final ? -1 : Rank;
+    public int RankAsked => Final || Stranger is not null ? -1 : Rank;
 
     /// <summary>The same for the last time, unless it stands in for another one or is down.</summary>
     public OwnerTarget AsFinal() => this with { Final = Rank == 0 && Link is not { State: LinkState.Down } };
+
+    /// <summary>The same as a stand-in, if the member that has named it says that it is one.</summary>
+    public OwnerTarget InPlace(uint rank) =>
+        rank is > 0 and <= ClusterView.MostStandIns ? this with { Final = false, Rank = (int)rank } : this;
 
     public bool IsHere => Link is null && Stranger is null;
 }

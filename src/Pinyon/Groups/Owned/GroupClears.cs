@@ -37,13 +37,17 @@ internal sealed class GroupClears(
     /// in place of the next holder, and may not be there yet (R6).</summary>
     private readonly List<(SlotSet Slots, ulong Version)> _given = [];
 
+    /// <summary>The loads under way at callers.</summary>
+    public required LoadRights Rights { get; init; }
+
     string IFloorSource.Name => group;
 
     IEnumerable<PeerFloors> IFloorSource.Floors
     {
         get
         {
-            (ulong all, ulong otherTags) = (floors.Group, floors.OtherTags);
+            // A member that owns nothing may have little memory. What it had to merge must not hide others' entries.
+            (ulong all, ulong otherTags) = (floors.Group, node.Self is { Weight: 0 } ? 0 : floors.OtherTags);
             KeyValuePair<ulong, ulong>[] tags = floors.ToArray();
             return tags.Length > 0
                 ? tags.Chunk(PeerFloors.MaxTags).Select(part => new PeerFloors(group, all, otherTags, part))
@@ -93,14 +97,18 @@ internal sealed class GroupClears(
 
     // What is left of a slot that this node gave away, or kept once, must not be found behind what is brought now. What
     // it has because it stood in for a lost owner stays, and so do the loads that it has begun (R6); and what a member
-    // that leaves is bringing already.
+    // that leaves is bringing already. A replica is no leftover either: its owner may have been killed. A spare is
+    // one, unless a member before this node is lost.
     void IViewObserver.Changing(ClusterView before, ClusterView after)
     {
-        Drop((before.States.In(SlotState.Given) & after.States.In(SlotState.Awaited))
-            | (after.Kept(replicas) - before.Kept(replicas) - after.Owned - after.Mine)
-                .Where(slot => !before.IsBroughtBack(slot)));
+        SlotSet kept = after.Kept(replicas);
+        SlotSet needed = after.Mine | (SpareOf(before) & kept)
+            .Where(slot => before.Follows(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
+        Drop(((before.States.In(SlotState.Given) & after.States.In(SlotState.Awaited)) - before.Replicated(replicas))
+            | before.NotBroughtBack(kept - before.Kept(replicas) - after.Owned - needed)
+            | (SpareOf(before) - SpareOf(after) - needed));
         Detach((after.Owned - before.Owned - before.Mine)
-            .Where(slot => before.LinksBefore(slot).Any(link => link.State is not LinkState.Down)));
+            .Where(slot => before.Follows(slot, static link => link.State is not LinkState.Down)));
     }
 
     void IViewObserver.Changed(ClusterView before, ClusterView after)
@@ -109,9 +117,13 @@ internal sealed class GroupClears(
         ulong now = node.Clock.Next();
         Forget(given);
         if (!given.IsEmpty) _given.Add((given, now));
+        Forget(after.Replicated(replicas));   // what is above that version there is a replica's, and goes with the rest
         Detach(before.Mine - after.Mine);
-        Drop(before.Kept(replicas) - after.Kept(replicas));
+        Drop(before.Kept(replicas) - after.Kept(replicas) - SpareOf(after));
     }
+
+    private SlotSet SpareOf(ClusterView view) =>
+        replicas == 0 || view.States.Spare.IsEmpty ? SlotSet.Empty : view.States.Spare - view.Kept(replicas);
 
     // What was written or loaded in the member's place a moment ago may be on its way to it, or be needed again at
     // once, because others lost it before this node did.
@@ -119,7 +131,7 @@ internal sealed class GroupClears(
     {
         // One that leaves has brought what it had; and one may be down again before it had all that was written here.
         if (link.IsLeaving || !link.Missed.IsEmpty) return;
-        SlotSet slots = view.OwnedBy(link) - view.Kept(replicas);
+        SlotSet slots = view.OwnedBy(link) - view.Kept(replicas) - SpareOf(view);
         if (!slots.IsEmpty) floors.RaiseSlots(slots, HybridClock.Subtract(node.Clock.Now, LinkPing.SettlingTime));
     }
 
@@ -151,7 +163,9 @@ internal sealed class GroupClears(
     // A caller that joined such a flight later could get a value older than a write at the slot's other owner.
     private void Detach(SlotSet slots)
     {
-        if (!slots.IsEmpty) flights?.DetachWhere(key => slots.Contains(key.Slot));
+        if (slots.IsEmpty) return;
+        flights?.DetachWhere(key => slots.Contains(key.Slot));
+        Rights.EndWhere(key => slots.Contains(key.Slot));
     }
 
     private ulong Believed(ulong version) => node.Clock.IsCredible(version) ? version : 0;

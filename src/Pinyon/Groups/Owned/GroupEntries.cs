@@ -17,7 +17,7 @@ internal sealed class GroupEntries(
 {
     private readonly EntryUpdates _updates = new(reader, longValues, writer, times, clock, time);
 
-    /// <param name="operation">A set, a delete or an update.</param>
+    /// <param name="operation">A set, a delete, an update or a delivery.</param>
     /// <param name="item">With which key.</param>
     /// <param name="notAfter">A write that can only be stamped beyond it is late, and changes nothing (R5).</param>
     /// <param name="received">A set's value, if it was received in the store.</param>
@@ -30,6 +30,7 @@ internal sealed class GroupEntries(
                 ? Set(item, notAfter, received)
                 : SetIf(item, notAfter, received),
             PeerOperation.Delete => Delete(item, notAfter),
+            PeerOperation.Deliver => Deliver(item, received),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), operation, "It writes no entry."),
         };
 
@@ -52,6 +53,14 @@ internal sealed class GroupEntries(
         }
 
         return WriteRules.Late(version);
+    }
+
+    // A load keeps the version with which it began, so it beats no write and no floor that came since (R3).
+    private PeerResult Deliver(in PeerItem item, EntryDraft? received)
+    {
+        if (reader.IsOvertaken(item.Expected, PrefixOf(item).Tags)) return new PeerResult(PeerStatus.NotFound);
+        WriteStatus status = Write(item, new WriteOptions(item.Expected, When: Condition.IfNewer), received).Status;
+        return status is WriteStatus.ConditionFailed ? new(PeerStatus.NotFound) : Written(status, item.Expected);
     }
 
     // Look, compare, and write if nothing was written in between; otherwise look again.

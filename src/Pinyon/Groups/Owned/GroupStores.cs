@@ -23,6 +23,9 @@ internal static class GroupStores
         {
             BudgetBytes = bytes,
             Eviction = options.Eviction,
+            MaxEntries = options.MaxEntries,
+            MidpointOldPercent = options.MidpointOldPercent,
+            MidpointOldTime = options.MidpointOldTime,
             Floors = floors,
             FloorOf = key => KeySlot.Of(key) % floors,
         });

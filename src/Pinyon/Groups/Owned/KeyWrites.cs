@@ -22,6 +22,9 @@ internal sealed class KeyWrites(
     HotKeys hot,
     ViewPublisher views)
 {
+    /// <summary>The loads under way at callers.</summary>
+    public required LoadRights Rights { get; init; }
+
     /// <param name="request">The write.</param>
     /// <param name="item">The item of it.</param>
     /// <param name="epoch">With which the item has passed the gate of its slot.</param>
@@ -31,6 +34,36 @@ internal sealed class KeyWrites(
     {
         if (request.Operation.IsForAll()) return clears.Apply(item, request.Header.NotAfter);
 
+        if (ApplyUnderRight(request, item, epoch, received) is { } applied) return applied;
+        if (request.Operation is PeerOperation.Deliver) return new PeerResult(PeerStatus.NotFound);
+        PeerResult result = ApplyToKey(request, item, epoch, received);
+        if (request.Operation.IsApplied(result.Status)) Rights.End(item.Key);   // granted during the write
+        return result;
+    }
+
+    /// <returns>Null: the key has no right to load, and nothing was done.</returns>
+    private PeerResult? ApplyUnderRight(PeerRequest request, in PeerItem item, int epoch, EntryDraft? received)
+    {
+        if (Rights.Find(item.Key) is not { } right) return null;
+        PeerResult result;
+        bool isDelivery = request.Operation is PeerOperation.Deliver;
+        TaskCompletionSource<RightMarks>? ended = null;
+        lock (right.Gate)
+        {
+            if (right.IsEnded) return null;   // its lock does not guard the next one
+            if (isDelivery && !right.Has(item.Expected)) return new PeerResult(PeerStatus.NotFound);
+            result = ApplyToKey(request, item, epoch, received);
+            bool isWritten = result.Status is PeerStatus.Stored || request.Operation.IsApplied(result.Status);
+            if (isWritten) ended = Rights.EndLocked(item.Key, right);
+        }
+
+        ended?.TrySetResult(RightMarks.None);
+        if (isDelivery && ended is null) Rights.Release(item with { Flags = 0 });
+        return result;
+    }
+
+    private PeerResult ApplyToKey(PeerRequest request, in PeerItem item, int epoch, EntryDraft? received)
+    {
         PeerResult result;
         if (flights is null)
         {

@@ -8,30 +8,37 @@ namespace Pinyon.Membership.Dns;
 /// <summary>The members at the addresses of one DNS name, such as a service of Compose or a headless one of Kubernetes.
 /// </summary>
 /// <remarks>
-/// The name is resolved every five seconds, and each new address is asked which member is there, so that slots follow
-/// names and not addresses. A name that cannot be resolved changes nothing.
+/// The name is resolved every five seconds, and when a member starts. Each new address is asked which member is there,
+/// so that slots follow names and not addresses. A name that cannot be resolved changes nothing.
 /// </remarks>
-public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
+public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsyncDisposable
 {
-    /// <summary>.NET does not tell how long an answer is valid; name servers of containers say 5 s or less.</summary>
+    /// <summary>.NET does not tell how long an answer is valid (decision 17).</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a start waits for the first answer.</summary>
+    /// <summary>How long a start waits until a member answers at each of the addresses.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+
+    /// <summary>How often it looks until then: others may be starting too.</summary>
+    private static readonly TimeSpan JoinInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>After so many answers an address is asked again: containers get each other's addresses.</summary>
     private const int AskAgain = 12;
 
+    private readonly Member _self;
     private readonly HostPort _name;
     private readonly Func<string, CancellationToken, Task<IPAddress[]>> _resolve;
     private readonly IMemberProbe _probe;
     private readonly TimeProvider _time;
+    private readonly long _start;
     private readonly ILogger _logger;
     private readonly ListedMembers _members;
     private readonly Dictionary<IPAddress, Member> _known = [];
     private readonly TaskCompletionSource _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _ended = new();
+    private readonly CancellationTokenSource _nameTaken = new();
     private readonly Task _running;
+    private volatile TaskCompletionSource _news = new();
 
     /// <summary>Begins to look for members.</summary>
     /// <param name="self">This node, with the address at which others reach it.</param>
@@ -66,16 +73,18 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         _resolve = resolve;
         _probe = probe;
         _time = time ?? TimeProvider.System;
+        _start = _time.GetTimestamp();
         _logger = new QuietLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
-        _members = new ListedMembers(self with { Instance = 0 }, probe, Interval, _time);
+        _self = self with { Instance = (ulong)_time.GetUtcNow().UtcTicks };   // the older of two has the lower one
+        _members = new ListedMembers(_self, probe, Interval, _time);
         _running = RunAsync();
     }
 
     /// <inheritdoc/>
     public MembershipSnapshot Current => _members.Current;
 
-    /// <summary>Never cancelled: a name server does not know which names members have.</summary>
-    public CancellationToken NameTaken => CancellationToken.None;
+    /// <inheritdoc/>
+    public CancellationToken NameTaken => _nameTaken.Token;
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -90,7 +99,8 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            DnsLog.Alone(_logger, _name.Host);
+            _found.TrySetResult();
+            DnsLog.Incomplete(_logger, _name.Host);
         }
     }
 
@@ -100,6 +110,8 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         _members.Leave();
         return Task.CompletedTask;
     }
+
+    void IPolledMembership.LookSoon() => _news.TrySetResult();
 
     /// <summary>Looks for members no more.</summary>
     public async ValueTask DisposeAsync()
@@ -114,11 +126,17 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         bool hasFailed = false;
         for (int turn = 0; !_ended.IsCancellationRequested; turn++)
         {
+            _news = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             try
             {
-                await LookAsync(asksAll: turn % AskAgain == 0);
-                _found.TrySetResult();
+                if (await LookAsync(asksAll: turn % AskAgain == 0)) _found.TrySetResult();
                 hasFailed = false;
+            }
+            catch (NameTakenException conflict)
+            {
+                if (!_found.TrySetException(conflict)) DnsLog.NameTaken(_logger, conflict.Message);
+                _nameTaken.Cancel();
+                return;
             }
             catch (Exception fault)
             {
@@ -127,12 +145,16 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
                 hasFailed = true;
             }
 
-            await Task.Delay(Interval, _time, _ended.Token).ConfigureAwait(
-                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            bool isJoining = !_found.Task.IsCompleted && _time.GetElapsedTime(_start) < LongestJoin;
+            var soonest = Task.Delay(JoinInterval, _time, _ended.Token);   // however much news there is
+            Task usual = isJoining ? soonest : Task.Delay(Interval, _time, _ended.Token);
+            await Task.WhenAny(usual, Task.WhenAll(soonest, _news.Task));
         }
     }
 
-    private async Task LookAsync(bool asksAll)
+    /// <summary>Resolves the name, and asks the addresses that are new.</summary>
+    /// <returns>Whether a member is known at each of them.</returns>
+    private async Task<bool> LookAsync(bool asksAll)
     {
         IPAddress[] addresses = await _resolve(_name.Host, _ended.Token);
 
@@ -146,6 +168,7 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         }
 
         _members.Replace(MembersAt(addresses));
+        return addresses.All(_known.ContainsKey);
     }
 
     /// <summary>In the same order each time: a member with two addresses must not move from one to the other.</summary>
@@ -154,9 +177,15 @@ public sealed class DnsMembership : IJoinedMembership, IAsyncDisposable
         .OfType<Member>()
         .OrderBy(member => member.Address.Host, StringComparer.Ordinal);
 
-    // Without the instance: a restart in place changes no address, and is not seen.
-    private async Task<Member?> AskAsync(IPAddress address) =>
-        await _probe.AskAsync(new HostPort(address.ToString(), _name.Port), _ended.Token) is { } member
-            ? member with { Instance = 0 }
-            : null;
+    private async Task<Member?> AskAsync(IPAddress address)
+    {
+        Member? member = await _probe.AskAsync(new HostPort(address.ToString(), _name.Port), _ended.Token);
+        if (member is null) return null;
+        if (member.Name == _self.Name && member.Instance != 0 && member.Instance < _self.Instance)
+        {
+            throw new NameTakenException(member);
+        }
+
+        return member with { Instance = 0 };   // a restart in place changes no address, and is not seen
+    }
 }

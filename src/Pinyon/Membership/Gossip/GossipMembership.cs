@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Observation;
@@ -12,7 +13,7 @@ namespace Pinyon.Membership.Gossip;
 public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
 {
     /// <summary>How long a start waits for other members.</summary>
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LongestJoin = TimeSpan.FromMilliseconds(GossipTimes.Join);
 
     /// <summary>How long a leave is passed on before this node is silent.</summary>
     private static readonly TimeSpan Farewell = TimeSpan.FromMilliseconds(500);
@@ -39,9 +40,11 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     private readonly CancellationTokenSource _nameTaken = new();
     private readonly CancellationTokenSource _ended = new();
     private readonly ITimer _timer;
+    private volatile GossipMessage? _refusal;
     private GossipFault _fault;
     private long _dropped;
     private Exception? _failure;
+    private Exception? _silence;
     private long _failed;
     private long _changes = -1;
     private long _due;
@@ -115,7 +118,8 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         {
             // A conflict that shows from now on is logged; one that came just now is this caller's.
             if (!_introduced.TrySetResult()) await _introduced.Task;
-            GossipLog.Alone(_logger, string.Join(", ", _options.Seeds));
+            if (_refusal is { From: var other }) GossipLog.Refused(_logger, $"{other.Address}", _options.Cluster);
+            else GossipLog.Alone(_logger, string.Join(", ", _options.Seeds), GossipLog.Describe(_silence));
         }
     }
 
@@ -145,7 +149,11 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     internal void Receive(ReadOnlySpan<byte> bytes)
     {
         GossipFault fault = GossipCodec.Read(bytes, _options.Cluster, out GossipMessage? message);
-        if (message is not null)
+        if (fault is GossipFault.OtherCluster)
+        {
+            Refuse(message!);
+        }
+        else if (message is not null)
         {
             ulong last = LastCredible;
             Rumor[] credible = [.. message.Rumors.Where(rumor => rumor.Incarnation <= last)];
@@ -159,6 +167,13 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
             _fault = fault;
             _drops.Look(++_dropped, Now);
         }
+    }
+
+    /// <summary>A node that looks for its cluster here learns from any message that this is another one.</summary>
+    private void Refuse(GossipMessage foreign)
+    {
+        if (foreign.Kind is not GossipKind.Pull) _refusal = foreign;
+        else _ = SendAsync(new(foreign.From, new(GossipKind.Rumors) { From = GossipPeer.Of(_options.Self) }));
     }
 
     private long Now => (long)_time.GetElapsedTime(_start).TotalMilliseconds;
@@ -218,7 +233,7 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
 
         foreach (Outgoing outgoing in messages) _ = SendAsync(outgoing);
         if (_node.Rival is { } rival) Stop(rival);
-        else if (_node.IsIntroduced) _introduced.TrySetResult();
+        else if (_node.HasJoined) _introduced.TrySetResult();
     }
 
     /// <summary>Publishes the living. A node that has left is not among them.</summary>
@@ -238,9 +253,11 @@ public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         {
             await _transport.SendAsync(outgoing.To, bytes, outgoing.Afresh, _ended.Token);
         }
-        catch (Exception)
+        catch (Exception fault)
         {
             // The receiver is gone, or cannot be reached: what follows from that is not decided here.
+            // A node that refuses this one is worth more words than a port at which nothing listens.
+            if (_silence is null or SocketException or OperationCanceledException) _silence = fault;
             Step((node, now) => node.Fail(outgoing.To, now));
         }
     }

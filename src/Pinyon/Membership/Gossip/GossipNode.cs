@@ -36,6 +36,7 @@ internal sealed class GossipNode
     private readonly Outbox _outbox;
     private readonly Prober _prober;
     private readonly OwnRecord _own;
+    private bool _isAlone;
     private long _suspicions;
     private long _last;
     private long _time;
@@ -58,7 +59,8 @@ internal sealed class GossipNode
         _outbox = new Outbox(GossipPeer.Of(self), _table, _rumors);
         _prober = new Prober(self.Name, _table, _outbox, random);
         _own = new OwnRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
-        if (_seeds.Count == 0) _own.Introduce(_time);
+        _isAlone = _seeds.Count == 0;
+        if (_isAlone) _own.Introduce(_time);
     }
 
     /// <summary>The members with this node, in no order.</summary>
@@ -71,6 +73,10 @@ internal sealed class GossipNode
 
     /// <summary>Whether this node has compared itself with another member, or needs none.</summary>
     public bool IsIntroduced => _own.IsIntroduced;
+
+    /// <summary>Whether it also knows another member. Two that start at once are introduced to each other by tables in
+    /// which neither of them is yet.</summary>
+    public bool HasJoined => IsIntroduced && (_isAlone || _table.Living > 1);
 
     /// <inheritdoc cref="OwnRecord.Rival"/>
     public Member? Rival => _own.Rival;
@@ -117,7 +123,12 @@ internal sealed class GossipNode
         if (Rival is not null) return [];
         if (message.From.Instance == _own.Rumor.Member.Instance)
         {
-            if (_seeds.Count == 1) _own.Introduce(_time);   // the only seed is this node, by another of its addresses
+            if (_seeds.Count == 1)
+            {
+                _isAlone = true;   // the only seed is this node, by another of its addresses
+                _own.Introduce(_time);
+            }
+
             return [];
         }
 
@@ -234,15 +245,24 @@ internal sealed class GossipNode
         _random.Shuffle(missing);
         foreach (GossipPeer peer in missing.Take(GossipTimes.Contacts)) _outbox.Send(peer, GossipKind.Pull);
 
+        if (!HasJoined && _time < GossipTimes.Join)
+        {
+            _nextContact = _time + GossipTimes.JoinContact;
+            return;
+        }
+
         _nextContact = _time + (long)(_contactInterval * (0.75 + (_random.NextDouble() / 2)));
         _contactInterval = Math.Min(2 * _contactInterval, GossipTimes.ContactInterval);
     }
 
     /// <summary>Asks for the table of a member that still believes something else when all should have heard.</summary>
+    /// <remarks>A node that knows no other one asks at once: it was killed, and is pinged as the one that it was. So it
+    /// finds the others even if it has no seed, or these are down.</remarks>
     private void Compare(GossipMessage ping)
     {
-        if (ping.Fingerprint == _table.Fingerprint
-            || _time < _nextExchange || _time < _table.ChangedAt + GossipTimes.Settled) return;
+        bool isAlone = _table.Living <= 1;
+        bool isSettled = _time >= _nextExchange && _time >= _table.ChangedAt + GossipTimes.Settled;
+        if (ping.Fingerprint == _table.Fingerprint || !(isAlone || isSettled)) return;
         _nextExchange = _time + (long)(GossipTimes.ExchangeInterval * Math.Log2(_table.Living + 1));
         _outbox.Send(ping.From, GossipKind.Pull);
     }

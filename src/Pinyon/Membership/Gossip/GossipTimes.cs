@@ -41,6 +41,12 @@ internal static class GossipTimes
     /// <summary>A rumor is sent this × ⌈log10(n + 1)⌉ times by each member.</summary>
     public const int RetransmitMultiplier = 4;
 
+    /// <summary>How long a node that starts waits for another member, before it goes on alone …</summary>
+    public const long Join = 5_000;
+
+    /// <summary>… and how often it asks its seeds until then.</summary>
+    public const long JoinContact = 500;
+
     /// <summary>Seeds and dead members are contacted for ever: after this time at first, then after twice as long
     /// …</summary>
     public const long FirstContact = 1_000;

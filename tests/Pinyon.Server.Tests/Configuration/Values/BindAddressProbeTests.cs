@@ -14,7 +14,7 @@ public sealed class BindAddressProbeTests
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
         new BindAddress(IPAddress.Loopback, port).FindProblem()
-            .ShouldBe($"cannot listen at 127.0.0.1:{port}: the port is in use");
+            .ShouldBe($"cannot listen at 127.0.0.1:{port}: the port is in use; choose another one");
     }
 
     [Fact]
@@ -25,7 +25,7 @@ public sealed class BindAddressProbeTests
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
         new BindAddress(IPAddress.Any, port).FindProblem()
-            .ShouldBe($"cannot listen at 0.0.0.0:{port}: the port is in use");
+            .ShouldBe($"cannot listen at 0.0.0.0:{port}: the port is in use; choose another one");
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class BindAddressProbeTests
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
         new BindAddress(IPAddress.IPv6Any, port).FindProblem()
-            .ShouldBe($"cannot listen at [::]:{port}: the port is in use");
+            .ShouldBe($"cannot listen at [::]:{port}: the port is in use; choose another one");
     }
 
     // The side that closes first keeps the connection in TIME_WAIT, which must not keep a node from restarting.

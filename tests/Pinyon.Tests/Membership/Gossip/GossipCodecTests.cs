@@ -91,7 +91,7 @@ public sealed class GossipCodecTests
             if (i % 2 == 1) random.NextBytes(bytes);
             else bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
             GossipFault fault = GossipCodec.Read(bytes, "ours", out GossipMessage? read);
-            (read is null).ShouldBe(fault is not GossipFault.None);
+            (read is null).ShouldBe(fault is not (GossipFault.None or GossipFault.OtherCluster));
             faults += fault is GossipFault.None ? 0 : 1;
         }
 

@@ -5,6 +5,22 @@ namespace Pinyon.Tests.Membership.Gossip;
 public sealed class GossipJoinTests(ITestOutputHelper output)
 {
     [Fact]
+    public void Start_WhoseMessagesAreLostForFourSeconds_JoinsBeforeItWouldGoOnAlone()
+    {
+        var world = new GossipWorld(1);
+        world.StartMany(1);
+        world.Run(1_000);
+        world.Loss = 1;
+        world.Start("late", world.NextAddress(), [world.Running[0].Address]);
+        world.Run(4_000);
+
+        world.Loss = 0;
+        world.Run(900);
+
+        world.Agree().ShouldBeTrue();
+    }
+
+    [Fact]
     public void Start_ThousandThroughOneSeed_AgreeSoonAndCostLittle()
     {
         var world = new GossipWorld(1) { Reads = false };

@@ -1,8 +1,10 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Testing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Observation;
 
 namespace Pinyon.Tests.Membership.Gossip;
@@ -15,10 +17,12 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     private readonly ManualTimeProvider _time = new();
     private readonly Dictionary<HostPort, GossipMembership> _nodes = [];
     private bool _isCut;
+    private Exception? _fault;
 
     Task IGossipTransport.SendAsync(
         GossipPeer to, ReadOnlyMemory<byte> message, bool afresh, CancellationToken cancellationToken)
     {
+        if (_fault is not null) return Task.FromException(_fault);
         if (!_isCut) _nodes.GetValueOrDefault(to.Address)?.Receive(message.Span);
         return Task.CompletedTask;
     }
@@ -76,6 +80,31 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         return _nodes[self.Address] = new GossipMembership(options, this, time, NullLogger.Instance);
     }
 
+    public static TheoryData<Exception?, string> Silences => new()
+    {
+        { null, "a list of members" },
+        { new SocketException((int)SocketError.ConnectionRefused), "Connection refused" },
+        { new AuthenticationException("its certificate is not proven"), "its certificate is not proven" },
+        { new IOException("The lane ended."), "not of HTTP, and that all members have the same secret. This" },
+        { new SocketException((int)SocketError.TryAgain), "the host name does not resolve" },
+    };
+
+    [Theory]
+    [MemberData(nameof(Silences), DisableDiscoveryEnumeration = true)]
+    public async Task Join_WithoutAnAnswer_SaysWhy(Exception? fault, string reason)
+    {
+        var log = new RecordedLog();
+        var options = new GossipOptions { Self = A with { Instance = 1 }, Seeds = [B.Address] };
+        _fault = fault;
+        await using var source = new GossipMembership(options, this, _time, log);
+
+        Task join = source.JoinAsync(Cancellation);
+        Pass(TimeSpan.FromSeconds(5));
+        await join;
+
+        log.Texts.ShouldHaveSingleItem().ShouldContain(reason);
+    }
+
     [Fact]
     public async Task Name_ThatTurnsOutToBeTakenAfterTheJoin_IsLogged()
     {
@@ -93,6 +122,22 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
         source.NameTaken.IsCancellationRequested.ShouldBeTrue();
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
+    }
+
+    [Fact]
+    public async Task Join_OfAnotherCluster_SaysWhoRefusedIt()
+    {
+        var log = new RecordedLog();
+        await using GossipMembership a = Start(A);
+        var options = new GossipOptions { Self = B with { Instance = 2 }, Seeds = [A.Address], Cluster = "other" };
+        await using GossipMembership b = _nodes[B.Address] = new(options, this, _time, log);
+
+        Task join = b.JoinAsync(Cancellation);
+        Pass(TimeSpan.FromSeconds(5));
+        await join;
+
+        log.Texts[^1].ShouldStartWith($"The node at {A.Address} is in another cluster than 'other'.");
+        a.Current.Members.ShouldHaveSingleItem();
     }
 
     [Theory]

@@ -3,7 +3,7 @@ using Pinyon.Membership;
 namespace Pinyon.Tests.Membership.Gossip;
 
 /// <summary>Processes that come one after the other, or at once, with the same name.</summary>
-public sealed class GossipNameTests
+public sealed class GossipNameTests(ITestOutputHelper output)
 {
     [Fact]
     public void Start_WithTheNameOfALivingMember_StopsAndDisturbsNobody()
@@ -60,6 +60,33 @@ public sealed class GossipNameTests
         latter.Node.Rival.ShouldBeNull();
     }
 
+    // A node that has no seed, or a dead one, cannot ask any member; but others still ping its former self.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Start_AfterItsFormerSelfWasKilled_NeedsNoSeed(bool isSeedDead)
+    {
+        List<long> times = [];
+        for (int seed = 0; seed < 50; seed++)
+        {
+            var world = new GossipWorld(seed);
+            world.StartMany(3);
+            SimulatedMember first = world.Running[0];
+            SimulatedMember former = isSeedDead ? world.Running[1] : first;
+            world.Kill(first);
+            if (isSeedDead) world.Kill(former);
+            world.Run(500);
+
+            SimulatedMember latter = world.Start(
+                former.Self.Name, former.Address, isSeedDead ? [first.Address] : []);
+            times.Add(world.RunUntil(() => latter.Node.Members.Count() > 1, 20_000));
+        }
+
+        times.Sort();
+        output.WriteLine($"{times[0]} / {times[times.Count / 2]} / {times[^1]} ms");
+        times[^1].ShouldBeLessThan(5_000);   // then a node goes on alone
+    }
+
     [Fact]
     public void Split_WithOneNameOnBothSides_LeavesTheYounger()
     {
@@ -94,6 +121,22 @@ public sealed class GossipNameTests
         world.Agree(others).ShouldBeTrue();
         world.Run(30_000);
         others.ShouldAllBe(member => member.StateOf(leaving.Self.Name) == MemberState.Left);
+    }
+
+    [Fact]
+    public void Start_OfTwoAtOnce_IsOverWhenEachKnowsTheOther()
+    {
+        var world = new GossipWorld(8);
+        HostPort[] seeds = [world.NextAddress(), world.NextAddress()];
+        List<SimulatedMember> starting = [world.Start("one", seeds[0], seeds), world.Start("two", seeds[1], seeds)];
+
+        while (starting.Count > 0)
+        {
+            world.Now.ShouldBeLessThan(5_000);
+            world.Run(1);
+            starting.RemoveAll(member => member.Node.HasJoined && member.Node.Members.Count() == 2);
+            starting.ShouldAllBe(member => !member.Node.HasJoined);
+        }
     }
 
     [Fact]

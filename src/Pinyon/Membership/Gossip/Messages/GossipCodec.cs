@@ -59,6 +59,9 @@ internal static class GossipCodec
     }
 
     /// <summary>Reads a message. Whatever the bytes are, it throws nothing and takes memory in proportion.</summary>
+    /// <param name="bytes">What came.</param>
+    /// <param name="cluster">The cluster of this node.</param>
+    /// <param name="message">The message; of one from another cluster no rumors; null if it cannot be read.</param>
     public static GossipFault Read(ReadOnlySpan<byte> bytes, string cluster, out GossipMessage? message)
     {
         message = null;
@@ -68,8 +71,8 @@ internal static class GossipCodec
         (byte oldest, byte newest) = (head.TakeByte(), head.TakeByte());
         if (head.IsDamaged) return GossipFault.Damaged;
         if (oldest > Version || newest < Version) return GossipFault.OtherVersion;
-        if (head.TakeText() != cluster) return GossipFault.OtherCluster;
 
+        string sendersCluster = head.TakeText();
         var kind = (GossipKind)head.TakeByte();
         (string name, HostPort address, ulong instance) = (head.TakeText(), head.TakeAddress(), head.TakeUInt64());
         var read = new GossipMessage(kind)
@@ -80,6 +83,11 @@ internal static class GossipCodec
             Subject = head.TakeText(),
         };
         if (head.IsDamaged || !Member.IsName(name)) return GossipFault.Damaged;
+        if (sendersCluster != cluster)
+        {
+            message = read;
+            return GossipFault.OtherCluster;
+        }
 
         List<Rumor> rumors = [];
         while (!reader.IsAtEnd)

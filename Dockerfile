@@ -1,0 +1,32 @@
+# The image of a node: the native executable, libc, OpenSSL and SQLite; no shell. See docs/guide/deploy.md.
+# The context is the root of the repository. The image is for the processor of the SDK image: x86-64 or arm64.
+
+# An Ubuntu, which has .NET among its packages; or any Debian with the .NET 10 SDK, a C compiler and zlib's headers.
+ARG SDK_IMAGE=ubuntu:24.04
+
+FROM ${SDK_IMAGE} AS build
+ARG DEBIAN_FRONTEND=noninteractive
+RUN command -v dotnet || { apt-get update && apt-get install --yes --no-install-recommends \
+    dotnet-sdk-10.0 dotnet-sdk-aot-10.0 ca-certificates gcc libc6-dev libbrotli-dev libssl-dev zlib1g-dev; }
+# false leaves the SQL drivers out.
+ARG PINYON_SQL=true
+RUN [ "${PINYON_SQL}" = false ] || dpkg-query --status libsqlite3-0 >/dev/null 2>&1 \
+    || { apt-get update && apt-get install --yes --no-install-recommends libsqlite3-0; }
+WORKDIR /source
+COPY . .
+# No analyzers: a newer SDK has new rules, which must not keep an image from being built.
+# No event sources: their socket has no place in a read-only root.
+RUN ./build.sh native -p:PinyonSql=${PINYON_SQL} -p:RunAnalyzers=false -p:EventSourceSupport=false \
+    && deploy/image-files.sh artifacts/native/pinyon-server /image \
+    && rm -r artifacts
+
+FROM scratch
+COPY --from=build /image/system/ /
+# A new volume at /var/lib/pinyon gets the owner of this directory.
+COPY --from=build --chown=65532:65532 /image/state/ /var/lib/
+COPY --from=build /image/program/ /usr/local/bin/
+USER 65532:65532
+ENV PATH=/usr/local/bin PINYON__HTTP=0.0.0.0:8000
+EXPOSE 8000
+HEALTHCHECK --interval=5s --timeout=4s --start-period=10s CMD ["pinyon-server", "--health"]
+ENTRYPOINT ["pinyon-server"]

@@ -1,0 +1,93 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+
+namespace Pinyon.Demo;
+
+/// <summary>Three processes of pinyon-server on the ports of run.sh, with one replica of every entry.</summary>
+/// <param name="origin">Where products are loaded from.</param>
+internal sealed class DemoCluster(string origin) : IDisposable
+{
+    public static readonly int[] Numbers = [1, 2, 3];
+
+    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly Process?[] _processes = new Process?[Numbers.Length + 1];
+
+    public static Uri AddressOf(int node) => new($"http://127.0.0.1:{9526 + node}/");
+
+    public async Task StartAsync(CancellationToken stop)
+    {
+        await StartAsync(1, stop);
+        await Task.WhenAll(StartAsync(2, stop), StartAsync(3, stop));
+        await UntilAsync(AreSettled, stop);
+    }
+
+    /// <exception cref="InvalidOperationException">The node did not start; the message says why.</exception>
+    public async Task StartAsync(int node, CancellationToken stop)
+    {
+        // An interactive node ends with its input, so none outlives a demo that is killed.
+        string[] words =
+        [
+            Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
+            "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
+            "--memory", "48MB", "--request-timeout", "30s",
+            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;hot-reads=20",
+        ];
+        var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", words)
+        {
+            UseShellExecute = false,
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        })!;
+        process.OutputDataReceived += (_, line) =>
+        {
+            if (line.Data?.Contains(" is ready", StringComparison.Ordinal) is true) ready.TrySetResult();
+        };
+        process.BeginOutputReadLine();
+        Task<string> errors = process.StandardError.ReadToEndAsync(stop);
+        if (await Task.WhenAny(ready.Task, errors) == ready.Task) return;
+        throw new InvalidOperationException($"node{node} did not start.\n{await errors}".TrimEnd());
+    }
+
+    /// <summary>Sends SIGKILL: the node hands nothing over.</summary>
+    public void Kill(int node)
+    {
+        using Process? process = Interlocked.Exchange(ref _processes[node], null);
+        process?.Kill();
+        process?.WaitForExit();
+    }
+
+    /// <summary>What each node says of itself; null for one that does not answer.</summary>
+    public Task<NodeState?[]> LookAsync(CancellationToken stop) =>
+        Task.WhenAll(Numbers.Select(node => LookAsync(node, stop)));
+
+    public async Task UntilAsync(Func<NodeState?[], bool> condition, CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
+        while (!condition(await LookAsync(stop))) await timer.WaitForNextTickAsync(stop);
+    }
+
+    public static bool AreSettled(NodeState?[] nodes) =>
+        nodes.All(node => node is { IsMoving: false }) && nodes.Sum(node => node!.Slots) == NodeState.AllSlots;
+
+    public void Dispose()
+    {
+        Array.ForEach(Numbers, Kill);
+        _client.Dispose();
+    }
+
+    private async Task<NodeState?> LookAsync(int node, CancellationToken stop)
+    {
+        try
+        {
+            string state = await _client.GetStringAsync(new Uri(AddressOf(node), "ui/api/state"), stop)
+                .WaitAsync(TimeSpan.FromSeconds(2), stop);
+            return NodeState.Of(JsonNode.Parse(state)!);
+        }
+        catch (Exception fault) when (fault is HttpRequestException or TimeoutException)
+        {
+            return null;
+        }
+    }
+}

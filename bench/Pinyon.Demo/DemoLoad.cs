@@ -1,0 +1,113 @@
+namespace Pinyon.Demo;
+
+/// <summary>The clients of a shop. They check every answer, and repeat no request.</summary>
+/// <remarks>
+/// Products are loaded from the origin, and each is first asked for through all nodes at once. Orders are counters with
+/// one writer: a read is stale if it returns less than was acknowledged before the read began.
+/// </remarks>
+/// <param name="nodes">The nodes that clients ask.</param>
+internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
+{
+    public const int Products = 1000;
+
+    private const int Shoppers = 8;
+    private const int Openers = 8;
+
+    private static readonly string[] Trees = ["pinyon", "juniper", "cedar", "aspen", "spruce", "larch", "fir", "oak"];
+
+    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly long[] _acknowledged = new long[40];
+    private long _requests;
+    private long _failed;
+    private long _stale;
+    private int _opened;
+
+    public long Requests => Volatile.Read(ref _requests);
+
+    public long Failed => Volatile.Read(ref _failed);
+
+    public long Stale => Volatile.Read(ref _stale);
+
+    public Task RunAsync(CancellationToken stop) => Task.WhenAll(
+    [
+        OrderAsync(stop),
+        .. Enumerable.Range(0, Openers).Select(_ => OpenAsync(stop)),
+        .. Enumerable.Range(0, Shoppers).Select(seed => ShopAsync(new Random(seed), stop)),
+    ]);
+
+    public void Dispose() => _client.Dispose();
+
+    private async Task OpenAsync(CancellationToken stop)
+    {
+        while (Interlocked.Increment(ref _opened) is var count and <= Products)
+        {
+            await Task.WhenAll(nodes.Select(node => ReadProductAsync(node, count - 1, stop)));
+        }
+    }
+
+    private async Task ShopAsync(Random random, CancellationToken stop)
+    {
+        while (true)
+        {
+            int popular = (int)Math.Pow(Products, random.NextDouble()) - 1;   // close to Zipf's law
+            Uri node = nodes[random.Next(nodes.Length)];
+            if (random.Next(4) > 0) await ReadProductAsync(node, popular, stop);
+            else await ReadOrdersAsync(node, random.Next(_acknowledged.Length), stop);
+            await PauseAsync(stop);
+        }
+    }
+
+    private async Task OrderAsync(CancellationToken stop)
+    {
+        var random = new Random(Shoppers);
+        for (long count = 1; ; count++)
+        {
+            int shop = random.Next(_acknowledged.Length);
+            using var body = new StringContent($"{{\"orders-{shop}\": {count}}}");
+            if (await CountAsync(_client.PostAsync(nodes[count % nodes.Length], body, stop), stop) is not null)
+            {
+                Volatile.Write(ref _acknowledged[shop], count);
+            }
+
+            await PauseAsync(stop);
+        }
+    }
+
+    private async Task ReadProductAsync(Uri node, int number, CancellationToken stop)
+    {
+        string product = $"{Trees[number % Trees.Length]}-{(number / Trees.Length) + 1}";
+        string? page = await CountAsync(_client.GetAsync(new Uri(node, $"cache/products/{product}"), stop), stop);
+        if (page is not null && page != DemoOrigin.PageOf(product)) Interlocked.Increment(ref _failed);
+    }
+
+    private async Task ReadOrdersAsync(Uri node, int shop, CancellationToken stop)
+    {
+        long least = Volatile.Read(ref _acknowledged[shop]);
+        if (least == 0) return;
+        string? text = await CountAsync(_client.GetAsync(new Uri(node, $"cache/default/orders-{shop}"), stop), stop);
+        if (text is not null && !(long.TryParse(text, out long count) && count >= least))
+        {
+            Interlocked.Increment(ref _stale);
+        }
+    }
+
+    /// <returns>The answer's text; null if the request failed. A key that is missing has failed too.</returns>
+    private async Task<string?> CountAsync(Task<HttpResponseMessage> request, CancellationToken stop)
+    {
+        Interlocked.Increment(ref _requests);
+        try
+        {
+            using HttpResponseMessage answer = await request;
+            return await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
+        }
+        catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
+        {
+            stop.ThrowIfCancellationRequested();
+            Interlocked.Increment(ref _failed);
+            return null;
+        }
+    }
+
+    private static Task PauseAsync(CancellationToken stop) =>
+        Task.Delay(TimeSpan.FromMilliseconds(4), TimeProvider.System, stop);
+}

@@ -1,0 +1,43 @@
+using System.Collections.Concurrent;
+using System.Net;
+
+namespace Pinyon.Demo;
+
+/// <summary>The slow web server behind the cache. It counts the loads itself, and does not trust the nodes.</summary>
+internal sealed class DemoOrigin : IAsyncDisposable
+{
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(20);
+
+    private readonly ConcurrentDictionary<string, int> _loads = new();
+    private readonly WebApplication _server;
+
+    public DemoOrigin()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        _server = builder.Build();
+        _server.Run(AnswerAsync);
+    }
+
+    /// <summary>How often each key was loaded.</summary>
+    public ICollection<int> Loads => _loads.Values;
+
+    public static string PageOf(string product) => product.PadRight(12_000, '.');
+
+    /// <returns>Its address.</returns>
+    public async Task<string> StartAsync()
+    {
+        await _server.StartAsync();
+        return _server.Urls.Single();
+    }
+
+    public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    private async Task AnswerAsync(HttpContext context)
+    {
+        string product = context.Request.Path.Value![1..];
+        _loads.AddOrUpdate(product, 1, (_, count) => count + 1);
+        await Task.Delay(Delay, TimeProvider.System, context.RequestAborted);
+        await context.Response.WriteAsync(PageOf(product), context.RequestAborted);
+    }
+}

@@ -1,0 +1,115 @@
+using System.Threading.Channels;
+
+namespace Pinyon.Demo;
+
+/// <summary>The demo's steps, its keys, and its counters on 80 columns.</summary>
+internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin origin)
+{
+    private const int Victim = 3;
+    private const int BarWidth = 48;
+    private const int Bold = 1, Faint = 2, Red = 31, Green = 32;
+
+    private static readonly int[] NodeColours = [34, 36, 33];
+    private static readonly bool HasColour = string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"));
+
+    /// <summary>The last key that was pressed. One that comes early waits for its step.</summary>
+    private readonly Channel<char> _keys =
+        Channel.CreateBounded<char>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
+
+    private volatile string _step = "Loading the products, each through two nodes at once …";
+
+    public string Summary =>
+        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MostLoads} {PerKey}.";
+
+    private int MostLoads => origin.Loads.DefaultIfEmpty().Max();
+
+    private string PerKey => MostLoads == 1 ? "load per key" : "loads per key";
+
+    public async Task PlayAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            // A product whose replica is still on its way would be loaded again.
+            await cluster.UntilAsync(
+                nodes => DemoCluster.AreSettled(nodes) && nodes.Sum(node => node!.Products) >= 2 * DemoLoad.Products,
+                stop);
+            await AskAsync('k', "Press k to kill node3, which owns a third of the keys.", stop);
+            cluster.Kill(Victim);
+            _step = "node3 was killed. Its replicas answer while the others make sure of it …";
+            await cluster.UntilAsync(nodes => DemoCluster.AreSettled(nodes[..^1]), stop);
+            await AskAsync('r', "node1 and node2 own all slots now. Press r to restart node3.", stop);
+            _step = "node3 starts, and gets its slots back with all their entries …";
+            await cluster.StartAsync(Victim, stop);
+        }
+    }
+
+    /// <summary>Draws until the user quits.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
+        Console.TreatControlCAsInput = true;   // as a signal it would reach the nodes before the load has ended
+        Console.Write("\e[?1049h\e[?25l\e[?7l");   // a screen of its own, no cursor, no wrapping
+        try
+        {
+            while (ReadKeys() && await timer.WaitForNextTickAsync(stop))
+            {
+                IEnumerable<string> lines = LinesOf(await cluster.LookAsync(stop)).Select(line => $"  {line}\e[K");
+                Console.Write($"\e[H{string.Join('\n', lines)}\e[J");
+            }
+        }
+        finally
+        {
+            Console.Write("\e[?7h\e[?25h\e[?1049l");
+        }
+    }
+
+    private async Task AskAsync(char key, string step, CancellationToken stop)
+    {
+        _step = step;
+        await _keys.Reader.ReadAllAsync(stop).ContainsAsync(key, cancellationToken: stop);
+    }
+
+    /// <returns>False if the user quits.</returns>
+    private bool ReadKeys()
+    {
+        while (Console.KeyAvailable)
+        {
+            char key = char.ToLowerInvariant(Console.ReadKey(intercept: true).KeyChar);
+            if (key is 'q' or '\u0003') return false;
+            _keys.Writer.TryWrite(key);
+        }
+
+        return true;
+    }
+
+    private string[] LinesOf(NodeState?[] nodes) =>
+    [
+        "",
+        $"{Paint(Bold, "Pinyon")}   The dashboard is at {DemoCluster.AddressOf(1)}ui/",
+        "",
+        .. nodes.Select(RowOf),
+        "",
+        Figure(Bold, load.Requests, "requests", "through node1 and node2, none repeated"),
+        Figure(load.Failed == 0 ? Green : Red, load.Failed, "failed", "an error, a lost key or a wrong value"),
+        Figure(load.Stale == 0 ? Green : Red, load.Stale, "stale", "older than an acknowledged write"),
+        Figure(MostLoads <= 1 ? Green : Red, MostLoads, PerKey, Counted(origin.Loads)),
+        "",
+        Paint(Bold, _step),
+        Paint(Faint, "Press q to stop everything."),
+    ];
+
+    private static string Counted(ICollection<int> loads) =>
+        $"the origin counted {loads.Sum():N0} loads of {loads.Count:N0} keys";
+
+    private static string RowOf(NodeState? node, int place)
+    {
+        if (node is null) return $"node{place + 1}    {Paint(Red, "down")}";
+        string bar = Paint(NodeColours[place], new string('■', node.Slots * BarWidth / NodeState.AllSlots));
+        return $"node{place + 1}   {node.Slots,6:N0} slots   {node.Products,5:N0} products   {bar}";
+    }
+
+    private static string Figure(int colour, long count, string name, string meaning) =>
+        $"{Paint(colour, $"{count,14:N0} {name,-14}")}{Paint(Faint, meaning)}";
+
+    private static string Paint(int code, string text) => HasColour ? $"\e[{code}m{text}\e[0m" : text;
+}

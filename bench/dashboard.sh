@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# Makes the README's picture from a minute of ./run.sh demo, and prints the dashboard's size and first paint.
+# Needs chromium, tmux, pngquant and the font Inter, and the tests built in Release.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+export PINYON_PICTURE=$PWD/artifacts/dashboard.png
+dotnet tests/Pinyon.Cluster.Tests/bin/Release/net10.0/Pinyon.Cluster.Tests.dll -noLogo -showLiveOutput \
+    -method '*DemoTests.Demo_*' -method '*DashboardTests.Page_WithHostileText*'
+pngquant --force --strip --nofs --output docs/dashboard.png "$PINYON_PICTURE"

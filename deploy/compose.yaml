@@ -1,0 +1,85 @@
+# Three nodes with HTTP on 9527..9529; see docs/guide/deploy.md. The profile says how they find each other: dns (the
+# default, by the file .env), gossip or etcd. One profile runs at a time. The settings are in node.yaml.
+x-build: &build {context: .., dockerfile: deploy/Containerfile}
+
+x-dns: &dns
+  extends: {file: node.yaml, service: node}
+  profiles: [dns]
+  environment: {PINYON__DNS: "members:7946"}
+  networks: {default: {aliases: [members]}}
+
+x-gossip: &gossip
+  extends: {file: node.yaml, service: node}
+  profiles: [gossip]
+  environment: {PINYON__JOIN: "gossip-node1:7946,gossip-node2:7946,gossip-node3:7946"}
+
+x-etcd: &etcd
+  extends: {file: node.yaml, service: node}
+  profiles: [etcd]
+  environment: {PINYON__ETCD: "http://etcd:2379"}
+  depends_on: [etcd]
+
+services:
+  node1:
+    <<: *dns
+    build: *build
+    hostname: node1
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9527:8000"]
+  node2:
+    <<: *dns
+    hostname: node2
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9528:8000"]
+  node3:
+    <<: *dns
+    hostname: node3
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000"]
+
+  gossip-node1:
+    <<: *gossip
+    build: *build
+    hostname: node1
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9527:8000"]
+  gossip-node2:
+    <<: *gossip
+    hostname: node2
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9528:8000"]
+  gossip-node3:
+    <<: *gossip
+    hostname: node3
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000"]
+
+  etcd-node1:
+    <<: *etcd
+    build: *build
+    hostname: node1
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9527:8000"]
+  etcd-node2:
+    <<: *etcd
+    hostname: node2
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9528:8000"]
+  etcd-node3:
+    <<: *etcd
+    hostname: node3
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000"]
+
+  # It keeps nothing: members fill an etcd again that has lost its data.
+  etcd:
+    profiles: [etcd]
+    image: pinyon-etcd
+    pull_policy: never
+    build: {context: etcd, dockerfile: Containerfile}
+    command:
+      - etcd
+      - --data-dir=/data/etcd
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://etcd:2379
+    user: "65532:65532"
+    tmpfs: ["/data:mode=1777"]
+    restart: on-failure
+    mem_limit: 512m
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges]
+
+volumes:
+  secret:

@@ -1,0 +1,93 @@
+# A StatefulSet, because slots follow the names of nodes, which are the host names of their pods.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ include "pinyon.labels" . }}
+spec:
+  replicas: {{ .Values.nodes }}
+  serviceName: {{ .Release.Name }}-members
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector:
+    matchLabels: {{ include "pinyon.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "pinyon.labels" . }}
+    spec:
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.handoffSeconds .Values.drainSeconds 5 }}
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "pinyon.labels" . }}
+      {{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      containers:
+        - name: pinyon
+          image: {{ .Values.image | quote }}
+          ports:
+            - {name: http, containerPort: 8000}
+            - {name: peers, containerPort: 7946}
+          env:
+            - {name: PINYON__PEER_LISTEN, value: "0.0.0.0:7946"}
+            - {name: PINYON__JOIN, value: "{{ .Release.Name }}-members:7946"}
+            - {name: PINYON__CLUSTER, value: {{ .Release.Name | quote }}}
+            - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
+            - {name: PINYON__HANDOFF_TIME, value: {{ .Values.handoffSeconds }}s}
+            - {name: PINYON__DRAIN_TIME, value: {{ .Values.drainSeconds }}s}
+            {{- $own := list "name" "http" "peer-listen" "join" "cluster" "peer-secret-file" }}
+            {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
+            {{- fail "settings.groups would replace the groups of settings.config; set it to an empty text" }}
+            {{- end }}
+            {{- range $flag, $value := .Values.settings }}
+            {{- if has $flag (concat $own (list "handoff-time" "drain-time")) }}
+            {{- fail (printf "settings.%s is set by the chart; see values.yaml" $flag) }}
+            {{- end }}
+            {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
+            {{- if kindIs "bool" $value }}{{ $text = ternary "on" "off" $value }}{{ end }}
+            - {name: PINYON__{{ $flag | upper | replace "-" "_" }}, value: {{ quote $text }}}
+            {{- end }}
+          startupProbe:
+            httpGet: {path: /healthz/live, {{ include "pinyon.health" . }}}
+            periodSeconds: 1
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /healthz/ready, {{ include "pinyon.health" . }}}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          livenessProbe:
+            httpGet: {path: /healthz/live, {{ include "pinyon.health" . }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+          # The pod leaves the Service during this hook, and the cluster at the SIGTERM that follows it.
+          lifecycle:
+            preStop:
+              sleep: {seconds: {{ .Values.preStopSeconds }}}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: cluster, mountPath: /etc/pinyon/cluster, readOnly: true}
+            {{- if .Values.filesSecretName }}
+            - {name: files, mountPath: /etc/pinyon/files, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: cluster
+          secret: {secretName: {{ .Values.secretName | quote }}, defaultMode: 0440}
+        {{- with .Values.filesSecretName }}
+        - name: files
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}

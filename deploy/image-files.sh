@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# image-files.sh PROGRAM DIRECTORY: collects the files of the image from the Debian or Ubuntu that built the program.
+set -euo pipefail
+readonly program=$1 image=$2 system=$2/system
+
+# The paths of the libraries that these files are linked with, the loader among them.
+libraries_of() {
+    ldd "$@" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u
+}
+
+install -D -t "$image/program" "$program"
+install -d "$image/state/pinyon" "$system/var/lib/dpkg/status.d"
+install -D -m 644 LICENSE "$system/usr/share/doc/pinyon/copyright"
+
+# The program loads these when it first needs them, so ldd does not name them.
+directory=$(dirname "$(libraries_of "$program" | grep /libc.so)")
+loaded=("$directory/libssl.so.3")
+packages=(libc6 libssl3 libssl3t64 ca-certificates)
+if [[ ${PINYON_SQL-} != false ]]; then
+    loaded+=("$directory/libsqlite3.so.0")
+    packages+=(libsqlite3-0)
+fi
+for library in "${loaded[@]}" $(libraries_of "$program" "${loaded[@]}"); do
+    install -D "$library" "$system$library"
+    case $library in
+        */libz.so*) packages+=(zlib1g) ;;
+        */libbrotli*) packages+=(libbrotli1) ;;
+    esac
+done
+install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$system/etc/ssl/certs/ca-certificates.crt"
+install -d "$system/usr/lib/ssl"
+ln -s /etc/ssl/certs/ca-certificates.crt "$system/usr/lib/ssl/cert.pem"
+
+# Licences, and the versions that scanners for vulnerabilities look for.
+install -m 644 /etc/os-release "$system/etc/os-release"
+for package in "${packages[@]}"; do
+    if [[ -e /usr/share/doc/$package/copyright ]]; then
+        install -D -m 644 "/usr/share/doc/$package/copyright" "$system/usr/share/doc/$package/copyright"
+        dpkg-query --status "$package" >"$system/var/lib/dpkg/status.d/$package"
+    fi
+done
+
+echo 'pinyon:x:65532:65532::/var/lib/pinyon:/sbin/nologin' >"$system/etc/passwd"
+echo 'pinyon:x:65532:' >"$system/etc/group"
+echo 'hosts: files dns' >"$system/etc/nsswitch.conf"

@@ -1,0 +1,113 @@
+# What the chart deploy/helm/pinyon installs by default, for clusters without Helm; a test keeps the two equal.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pinyon
+  labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+---
+# For clients: any node that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pinyon
+  labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+spec:
+  selector: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+  ports:
+    - {name: http, port: 8000, targetPort: http}
+---
+# For members: all pods, also those that are starting, since a node is ready only when it has looked for the others.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pinyon-members
+  labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+  ports:
+    - {name: peers, port: 7946, targetPort: peers}
+---
+# A StatefulSet, because slots follow the names of nodes, which are the host names of their pods.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: pinyon
+  labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+spec:
+  replicas: 3
+  serviceName: pinyon-members
+  podManagementPolicy: Parallel
+  minReadySeconds: 30
+  selector:
+    matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+    spec:
+      terminationGracePeriodSeconds: 45
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+      containers:
+        - name: pinyon
+          image: "pinyon:0.1.0"
+          ports:
+            - {name: http, containerPort: 8000}
+            - {name: peers, containerPort: 7946}
+          env:
+            - {name: PINYON__PEER_LISTEN, value: "0.0.0.0:7946"}
+            - {name: PINYON__JOIN, value: "pinyon-members:7946"}
+            - {name: PINYON__CLUSTER, value: "pinyon"}
+            - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
+            - {name: PINYON__HANDOFF_TIME, value: 30s}
+            - {name: PINYON__DRAIN_TIME, value: 5s}
+            - {name: PINYON__GROUPS, value: "default;replicas=1"}
+            - {name: PINYON__MEMORY, value: "256MB"}
+          startupProbe:
+            httpGet: {path: /healthz/live, port: http, scheme: HTTP}
+            periodSeconds: 1
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /healthz/ready, port: http, scheme: HTTP}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          livenessProbe:
+            httpGet: {path: /healthz/live, port: http, scheme: HTTP}
+            periodSeconds: 10
+            timeoutSeconds: 5
+          # The pod leaves the Service during this hook, and the cluster at the SIGTERM that follows it.
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 768Mi
+            requests:
+              cpu: 250m
+              memory: 768Mi
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: cluster, mountPath: /etc/pinyon/cluster, readOnly: true}
+      volumes:
+        - name: cluster
+          secret: {secretName: "pinyon", defaultMode: 0440}

@@ -1,0 +1,71 @@
+# Alert rules for Prometheus. docs/operations/failures.md says what clients see in each case.
+groups:
+  - name: pinyon
+    rules:
+      - alert: PinyonNodeDown
+        expr: up == 0 and on (job, instance) last_over_time(pinyon_links[1h])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes."
+
+      - alert: PinyonMemberUnreachable
+        expr: pinyon_links{pinyon_state="down"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pinyon_node }} cannot reach a member. Its keys can be stale, and their updates fail."
+
+      - alert: PinyonMembersDisagree
+        expr: rate(pinyon_peer_other_rings_total[2m]) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.pinyon_node }} has another list of members than others. Reads can be stale."
+
+      - alert: PinyonRequestsFail
+        expr: >-
+          sum by (job, pinyon_node) (rate(pinyon_request_duration_seconds_count{pinyon_result=~
+          "failed|owner_unreachable|timed_out|late|no_owner|no_such_group|broken_answer|busy|outcome_unknown"}[5m]))
+          / sum by (job, pinyon_node) (rate(pinyon_request_duration_seconds_count[5m])) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.pinyon_node }} fail."
+
+      - alert: PinyonLoadsFail
+        expr: >-
+          sum by (job, pinyon_group) (rate(pinyon_loads_errors_total[5m]))
+          / sum by (job, pinyon_group) (rate(pinyon_loads_started_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the loads of {{ $labels.pinyon_group }} fail. Check its origin."
+
+      # A full cache is normal. One that evicts as many entries in five minutes as it holds is too small.
+      - alert: PinyonMemoryTooSmall
+        expr: increase(pinyon_evictions_total[5m]) > pinyon_entries
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pinyon_group }} needs more memory on {{ $labels.pinyon_node }}."
+
+      - alert: PinyonHandoffStuck
+        expr: pinyon_handoff_leaving > 0 and rate(pinyon_handoff_bytes_total[5m]) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pinyon_node }} has slots of other members, and makes no progress in handing them over."
+
+      - alert: PinyonReplicasBehind
+        expr: rate(pinyon_replicas_skipped_total[2m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas miss writes of {{ $labels.pinyon_node }}, which would be lost with that node."
+
+      - alert: PinyonClocksDiffer
+        expr: rate(pinyon_clocks_ahead_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A member's clock is more than a minute ahead of that of {{ $labels.pinyon_node }}."

@@ -1,0 +1,33 @@
+# What every node of compose.yaml is, however it finds the others.
+services:
+  node:
+    image: pinyon
+    pull_policy: never
+    environment:
+      PINYON__PEER_LISTEN: 0.0.0.0:7946
+      PINYON__PEER_SECRET_FILE: /var/lib/pinyon/secret
+      PINYON__MAKE_SECRET: "on"
+      PINYON__MEMORY: 256MB
+      # Every entry is on two nodes, so one that is killed takes nothing with it.
+      PINYON__GROUPS: default;replicas=1
+    # The engine's name server may start after the first container: a lost question would cost it 5 s.
+    dns_opt: ["timeout:1"]
+    volumes:
+      - secret:/var/lib/pinyon
+    healthcheck:
+      test: [CMD, pinyon-server, --health]
+      interval: 5s
+      timeout: 4s
+      start_period: 10s
+    restart: on-failure
+    # --handoff-time and --drain-time, and 5 s more.
+    stop_grace_period: 40s
+    # PINYON__MEMORY, 128 MB for the process, and room for large requests and messages.
+    mem_limit: 768m
+    pids_limit: 1024
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges]
+
+volumes:
+  secret:

@@ -1,0 +1,23 @@
+# For `docker-compose up`: the profile dns of deploy/compose.yaml. The settings are in deploy/node.yaml.
+x-node: &node
+  extends: {file: deploy/node.yaml, service: node}
+  environment: {PINYON__DNS: "members:7946"}
+  networks: {default: {aliases: [members]}}
+
+services:
+  node1:
+    <<: *node
+    build: {context: ., dockerfile: deploy/Containerfile}
+    hostname: node1
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9527:8000"]
+  node2:
+    <<: *node
+    hostname: node2
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9528:8000"]
+  node3:
+    <<: *node
+    hostname: node3
+    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000"]
+
+volumes:
+  secret:

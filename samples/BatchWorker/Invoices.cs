@@ -1,0 +1,28 @@
+using Pinyon;
+
+namespace BatchWorker;
+
+/// <summary>Adds up three orders of twenty articles each, which overlap, and ends the application.</summary>
+internal sealed class Invoices([FromKeyedServices("prices")] Group prices, IHostApplicationLifetime application)
+    : BackgroundService
+{
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        foreach (int first in (int[])[1, 11, 6])
+        {
+            CacheKey[] articles = [.. Enumerable.Range(first, 20).Select(number => new CacheKey($"{number}"))];
+            IReadOnlyList<CacheResult> results = await prices.GetManyAsync(articles, stoppingToken);
+            Console.WriteLine($"Articles {articles[0]} to {articles[^1]} cost {results.Sum(PriceOf)}");
+        }
+
+        application.StopApplication();
+    }
+
+    // Each key has its own outcome: one that fails does not fail the batch.
+    private static int PriceOf(CacheResult result) => result switch
+    {
+        { Entry: { } entry } => BitConverter.ToInt32(entry.Value.Span),
+        { Error: { } error } => throw error,
+        _ => throw new KeyNotFoundException($"The supplier has no article {result.Key}."),
+    };
+}

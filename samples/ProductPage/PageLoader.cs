@@ -1,0 +1,17 @@
+using System.Net;
+using System.Text;
+using Pinyon;
+using Pinyon.AspNetCore;
+
+namespace ProductPage;
+
+/// <summary>Renders the page of a product. It may block: loaders have threads of their own.</summary>
+internal sealed class PageLoader(Catalog shop) : IGroupLoader
+{
+    public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)
+    {
+        if (shop.Find(int.Parse(key.Bytes.Span)) is not var (name, cents)) return new(LoadResult.NotFound);
+        string page = $"<h1>{WebUtility.HtmlEncode(name)}</h1><p>{cents / 100m:0.00}</p>\n";
+        return new(LoadResult.Found(Encoding.UTF8.GetBytes(page)));
+    }
+}

@@ -1,0 +1,30 @@
+// A product page that is read through the cache. Any instance answers, and only the key's owner asks the database.
+using Pinyon;
+using Pinyon.AspNetCore;
+using ProductPage;
+
+var builder = WebApplication.CreateBuilder(args);
+builder.Services.AddSingleton<Catalog>();
+builder.AddPinyon().AddGroup<PageLoader>("pages");
+
+var app = builder.Build();
+app.Services.GetRequiredService<Catalog>().Create();
+
+app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] Group pages) =>
+    await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Value, "text/html") : Results.NotFound());
+
+app.MapPut("/products/{id:int}", async (int id, int cents, Catalog shop, [FromKeyedServices("pages")] Group pages) =>
+{
+    // The database first: a load that has read the old price is not kept after the removal.
+    if (!shop.SetPrice(id, cents)) return Results.NotFound();
+    await pages.RemoveAsync($"{id}");
+    return Results.NoContent();
+});
+
+app.MapGet("/", (PinyonNode node) => new
+{
+    Members = node.Members.Length,
+    MovingSlots = node.Statistics.Handoff.SlotsLeaving + node.Statistics.Handoff.SlotsAwaited,
+    Loads = node.Group("pages").Statistics.LoadsDeduplicated,
+});
+app.Run();

@@ -1,0 +1,41 @@
+using Pinyon;
+using Pinyon.AspNetCore;
+
+var builder = WebApplication.CreateBuilder(args);
+builder.AddPinyon().AddGroup("limits");
+var app = builder.Build();
+
+Group counts = app.Services.GetRequiredKeyedService<Group>("limits");
+int limit = app.Configuration.GetValue("Limit", 10);
+var window = new CacheValue { TimeToLive = app.Configuration.GetValue("Window", TimeSpan.FromMinutes(1)) };
+
+app.Use(async (context, next) =>
+{
+    if (await IsAllowedAsync(context)) await next(context);
+    else context.Response.StatusCode = StatusCodes.Status429TooManyRequests;
+});
+app.MapGet("/", () => "Hello");
+app.Run();
+
+async Task<bool> IsAllowedAsync(HttpContext context)
+{
+    CacheKey client = $"client {context.Connection.RemoteIpAddress}";
+    long count = 0;
+    try
+    {
+        // One step at the key's owner. A client's first request makes the counter, which expires with its window.
+        count = await counts.IncrementAsync(client, 1, window, context.RequestAborted);
+        context.Response.Headers["RateLimit-Remaining"] = $"{Math.Max(0, limit - count)}";
+        if (count > limit && await counts.TouchAsync(client, context.RequestAborted) is { TimeToLive: { } left })
+        {
+            context.Response.Headers.RetryAfter = $"{Math.Ceiling(left.TotalSeconds)}";
+        }
+    }
+    catch (CacheException fault)
+    {
+        // While the owner is lost, requests pass without being counted.
+        app.Logger.LogWarning("The counter of {Client} is not available: {Reason}", client, fault.Message);
+    }
+
+    return count <= limit;
+}

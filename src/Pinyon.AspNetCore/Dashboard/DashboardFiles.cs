@@ -1,0 +1,44 @@
+using Microsoft.AspNetCore.Http;
+
+namespace Pinyon.AspNetCore.Dashboard;
+
+/// <summary>Serves the folder Files, which is embedded in the assembly as it was written.</summary>
+internal static class DashboardFiles
+{
+    /// <summary>Only these files run, and the browser refuses to turn any string into markup.</summary>
+    private const string Policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+        + "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+        + "require-trusted-types-for 'script'; trusted-types 'none'";
+
+    /// <summary>Their paths below the dashboard's own; the empty one is the page.</summary>
+    public static readonly string[] Names =
+        ["", "style.css", "icon.svg", "main.js", "api.js", "view.js", "ring.js", "charts.js", "keys.js"];
+
+    public static async Task SendAsync(HttpContext context, string name)
+    {
+        HttpResponse response = context.Response;
+        string lastSegment = (context.Request.PathBase + context.Request.Path).ToUriComponent().Split('/')[^1];
+        if (name.Length == 0 && lastSegment.Length > 0)
+        {
+            response.Redirect($"./{lastSegment}/");   // all links are relative, so any proxy prefix works
+            return;
+        }
+
+        await using Stream file = typeof(DashboardFiles).Assembly
+            .GetManifestResourceStream($"dashboard/{(name.Length == 0 ? "index.html" : name)}")!;
+        response.ContentType = TypeOf(name);
+        response.ContentLength = file.Length;
+        response.Headers.ContentSecurityPolicy = Policy;
+        response.Headers.XContentTypeOptions = "nosniff";
+        response.Headers.CacheControl = "no-cache";
+        await file.CopyToAsync(response.Body, context.RequestAborted);
+    }
+
+    private static string TypeOf(string name) => Path.GetExtension(name) switch
+    {
+        ".js" => "text/javascript; charset=utf-8",
+        ".css" => "text/css; charset=utf-8",
+        ".svg" => "image/svg+xml",
+        _ => "text/html; charset=utf-8",
+    };
+}

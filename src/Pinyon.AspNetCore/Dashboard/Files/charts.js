@@ -1,0 +1,92 @@
+// Traffic and hit ratio over time. The node only counts; rates and their history are made here.
+
+import { isUp } from "./ring.js";
+import { byId, duration, percent, rate, shape, short, show, sum } from "./view.js";
+
+const SPANS = [60, 120, 300, 600]; // seconds: the shortest one that has room for the history is drawn
+const LONGEST_STEP = 20; // seconds: a longer time without figures is a gap in the curves
+const LABEL_WIDTH = 52;
+const COUNTERS = ["reads", "forwarded", "hits", "writes", "loads"];
+
+let last = null;
+let history = [];
+
+/** A read that was forwarded is a hit or a miss at its owner. */
+const ratioOf = ({ hits, reads, forwarded }) => reads > forwarded ? Math.min(1, hits / (reads - forwarded)) : NaN;
+
+export function showTraffic({ name, seconds, groups, members }) {
+    const totals = Object.fromEntries(COUNTERS.map(counter => [counter, sum(groups.map(group => group[counter]))]));
+    record({ name, seconds, up: members.filter(isUp).length, ...totals });
+    const now = history.at(-1) ?? {};
+    for (const counter of ["reads", "writes", "loads"]) show(counter, rate(now[counter]));
+    show("ratio", percent(now.ratio));
+    show("ratio-ever", percent(ratioOf(totals)));
+    drawCharts();
+}
+
+function record(next) {
+    const isSameProcess = last?.name === next.name && ["seconds", ...COUNTERS].every(key => next[key] >= last[key]);
+    if (isSameProcess) {
+        const step = next.seconds - last.seconds;
+        const rates = Object.fromEntries(COUNTERS.map(counter =>
+            [counter, step > LONGEST_STEP ? NaN : (next[counter] - last[counter]) / step]));
+        history.push({ seconds: next.seconds, change: next.up - last.up, ratio: ratioOf(rates), ...rates });
+    }
+
+    history = history.filter(point => isSameProcess && next.seconds - point.seconds <= SPANS.at(-1));
+    last = next;
+}
+
+const labelOf = ({ change }) => `${change > 0 ? "+" : "−"}${Math.abs(change)} node${Math.abs(change) > 1 ? "s" : ""}`;
+const valuesOf = series => history.map(point => point[series]).filter(Number.isFinite);
+
+export function drawCharts() {
+    const highest = Math.max(10, ...["reads", "writes", "loads"].flatMap(valuesOf));
+    const top = [1, 1.5, 2, 3, 4, 6, 8, 10].map(n => n * 10 ** Math.floor(Math.log10(highest))).find(n => n >= highest);
+    draw("traffic-chart", { reads: "tone-0", writes: "tone-3", loads: "tone-2" }, top, short);
+    draw("ratio-chart", { ratio: "tone-1" }, 1, percent);
+}
+
+function draw(id, tones, top, format) {
+    const { width, height } = byId(id).getBoundingClientRect();
+    const left = 38, bottom = height - 20;
+    const ageOf = point => last.seconds - point.seconds;
+    const span = SPANS.find(seconds => history.every(point => ageOf(point) <= seconds));
+    const x = point => (width - (width - left) * ageOf(point) / span).toFixed(1);
+    const y = value => bottom - (bottom - 18) * value / top;
+
+    const scale = [0, top / 2, top].flatMap(value => [
+        shape("path", { class: "rule", d: `M${left} ${y(value)}H${width}` }),
+        shape("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, format(value)),
+    ]);
+    const curves = Object.entries(tones).flatMap(([series, tone]) => runsOf(series).flatMap(run => {
+        const d = `M${run.map(point => `${x(point)} ${y(point[series]).toFixed(1)}`).join(" ")}h0`;
+        return [
+            shape("path", { class: `area ${tone}`, d: `${d}V${bottom}H${x(run[0])}z` }),
+            shape("path", { class: `curve ${tone}`, d }),
+        ];
+    }));
+    const changes = history.filter(point => point.change !== 0).flatMap((point, i, all) => [
+        shape("path", { class: "change", d: `M${x(point)} 14V${bottom}` }),
+        shape("text", { x: x(point), y: 10, "text-anchor": "end" },
+            i > 0 && x(point) - x(all[i - 1]) < LABEL_WIDTH ? "" : labelOf(point)),
+    ]);
+    show(id, ...scale, ...changes, ...curves,
+        shape("text", { x: left, y: height - 2 }, `${duration(span)} ago`),
+        shape("text", { x: width, y: height - 2, "text-anchor": "end" }, "now"));
+
+    const ranges = Object.keys(tones).map(series =>
+        `${series} from ${format(Math.min(...valuesOf(series)))} to ${format(Math.max(...valuesOf(series)))}`);
+    byId(id).ariaLabel = curves.length > 0 ? `Last ${duration(span)}: ${ranges.join(", ")}` : "No figures yet";
+}
+
+/** The stretches of the history in which a series has values. */
+function runsOf(series) {
+    const runs = [[]];
+    for (const point of history) {
+        if (Number.isFinite(point[series])) runs.at(-1).push(point);
+        else runs.push([]);
+    }
+
+    return runs.filter(run => run.length > 0);
+}

@@ -1,0 +1,67 @@
+// The hot keys, and one key explained.
+
+import { ask } from "./api.js";
+import { markSlot } from "./ring.js";
+import { bar, byId, duration, element, named, rate, show, showFacts, visible } from "./view.js";
+
+let asked = null;
+
+export function showKeys({ groups, hotKeys }) {
+    show("group", ...groups.map(({ name }) => new Option(visible(name), name)));
+
+    // The list holds still while the user chooses from it.
+    const isPointedAt = matchMedia("(hover: hover)").matches && byId("hot-keys").querySelector("button:hover");
+    if (isPointedAt || byId("hot-keys").matches(":focus-within")) return;
+    const rows = hotKeys.filter(hot => hot.rate >= .5).map(hot => rowOf(hot, hotKeys[0].rate));
+    show("hot-keys", ...rows.length > 0 ? rows : [element("li", "note", "No key of this node is read often.")]);
+}
+
+function rowOf(hot, highest) {
+    const button = element("button", "", named(hot.key, "key"), " ", named(hot.group, "note"));
+    button.value = hot.key;
+    button.disabled = !hot.isExact;
+    if (!hot.isExact) button.title = "This key is too long to show, or is not text.";
+    button.addEventListener("click", () => {
+        byId("group").value = hot.group;
+        byId("key").value = hot.key;
+        byId("answer").focus();
+        explain({ group: hot.group, key: hot.key });
+    });
+    return element("li", "", button, bar(hot.rate / highest), element("span", "number", rate(hot.rate)));
+}
+
+async function explain(query, method) {
+    asked = query;
+    byId("remove").hidden = true;
+    const entry = await ask("key", query, method).catch(fault => ({ fault }));
+    if (asked !== query) return; // a later question has overtaken this one
+
+    const verdict = entry.found ? ` is cached${entry.hot ? ", and hot" : ""}.` : " is not cached.";
+    show("verdict", ...entry.fault ? [entry.fault.message] : [named(query.key), verdict]);
+    showFacts("facts", entry.fault ? {} : factsOf(entry));
+    markSlot(entry.slot ?? null);
+    byId("remove").hidden = !(entry.found && entry.mayRemove);
+}
+
+const factsOf = entry => ({
+    Slot: `${entry.slot}`,
+    Owner: entry.owner,
+    "Stand-in": entry.standIn ?? "none",
+    Replicas: entry.replicas.join(", ") || "none",
+    "Hot copies": entry.holders.join(", ") || "none",
+    ...entry.found && {
+        Age: duration(entry.age),
+        Expires: entry.timeToLive === null ? "never" : `in ${duration(entry.timeToLive)}`,
+    },
+});
+
+byId("ask").addEventListener("submit", event => {
+    event.preventDefault();
+    explain({ group: byId("group").value, key: byId("key").value });
+});
+
+byId("remove").addEventListener("click", () => {
+    if (!confirm(`Remove ${visible(asked.key)} from the whole cluster?`)) return;
+    byId("answer").focus();
+    explain(asked, "DELETE");
+});

@@ -1,0 +1,72 @@
+// The ring, its members, and the slots that move between them.
+// Slot 0 is at the top. A spoke is a run of slots, divided among the members by how many of them each owns.
+
+import { byId, bytes, element, named, shape, show, showFacts, sum, whole } from "./view.js";
+
+const SLOTS = 16_384, TONES = 8, INNER = 98, OUTER = 168;
+const GONE_MILLISECONDS = 300_000;
+const tones = new Map();
+const lastSeen = new Map();
+
+export const isUp = member => ["alive", "leaving"].includes(member.state);
+
+/** A member keeps its colour when others come and go. */
+function toneOf(name) {
+    if (!tones.has(name)) tones.set(name, `tone-${tones.size % TONES}`);
+    return tones.get(name);
+}
+
+/** A member that has died or left stays in the table for five minutes, so that the user notices. */
+function withGone(members) {
+    const now = performance.now();
+    for (const member of members) lastSeen.set(member.name, { ...member, at: now });
+    for (const { name, at } of lastSeen.values()) if (now - at > GONE_MILLISECONDS) lastSeen.delete(name);
+    return [...lastSeen.values()].map(member => member.at === now ? member : { ...member, state: "gone" });
+}
+
+export function showRing({ name, members, owners, handoff }) {
+    const up = members.filter(isUp).map(member => member.name);
+    show("members", ...withGone(members).map(member => rowOf(member, member.name === name, owners)));
+    show("spokes", ...spokesOf(owners, up));
+    show("answering", `${up.length} of ${members.length}`);
+    show("answering-note", members.length === 1 ? "member is up" : "members are up");
+    show("moving", handoff.awaited + handoff.leaving > 0 ? "Slots are moving" : "No slots are moving");
+    showFacts("handoff", {
+        Arriving: whole(handoff.awaited),
+        Leaving: whole(handoff.leaving),
+        "Slots given": whole(handoff.given),
+        "Entries sent": `${whole(handoff.entries)} · ${bytes(handoff.bytes)}`,
+    });
+}
+
+/** Points at a slot; null: at none. */
+export function markSlot(slot) {
+    byId("marker").setAttribute("visibility", slot === null ? "hidden" : "visible");
+    byId("marker").setAttribute("transform", `rotate(${360 * slot / SLOTS})`);
+}
+
+function rowOf({ name, address, state }, isSelf, owners) {
+    const head = element("th", toneOf(name), named(name), " ", named(isSelf ? "this node" : address, "note"));
+    head.scope = "row";
+    return element("tr", "", head,
+        element("td", "", element("span", `state ${state}`, state)),
+        element("td", "number", whole(sum(owners.find(owner => owner.name === name)?.spokes ?? []))));
+}
+
+function spokesOf(owners, up) {
+    const count = owners[0].spokes.length;
+    const reached = Array(count).fill(INNER);
+    const point = (spoke, radius) => {
+        const angle = 2 * Math.PI * spoke / count;
+        return `${(radius * Math.sin(angle)).toFixed(1)} ${(-radius * Math.cos(angle)).toFixed(1)}`;
+    };
+    const piece = (slots, i) => {
+        if (slots === 0) return "";
+        const from = reached[i], length = (OUTER - INNER) * slots * count / SLOTS;
+        const to = from + Math.max(length - 1.5, length / 2);
+        reached[i] += length;
+        return `M${point(i + .17, from)} ${point(i + .17, to)} ${point(i + .83, to)} ${point(i + .83, from)}z`;
+    };
+    return owners.map(({ name, spokes }) =>
+        shape("path", { class: `${toneOf(name)} ${up.includes(name) ? "" : "lost"}`, d: spokes.map(piece).join("") }));
+}

@@ -1,0 +1,63 @@
+// Makes elements and formats numbers. Keys and names are hostile text: they only ever become text nodes.
+
+export const byId = id => document.getElementById(id);
+
+export function element(tag, className, ...children) {
+    const made = Object.assign(document.createElement(tag), { className });
+    made.append(...children);
+    return made;
+}
+
+export function shape(tag, attributes, text = "") {
+    const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+    for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
+    made.append(text);
+    return made;
+}
+
+/** Replaces only the children that differ, so a selection stays and a screen reader keeps its place. */
+export function show(id, ...children) {
+    const parent = byId(id);
+    children.map(child => child instanceof Node ? child : new Text(child)).forEach((child, i) => {
+        const old = parent.childNodes[i];
+        if (!old) parent.append(child);
+        else if (!old.isEqualNode(child)) old.replaceWith(child);
+    });
+    while (parent.childNodes.length > children.length) parent.lastChild.remove();
+}
+
+export function showFacts(id, facts) {
+    show(id, ...Object.entries(facts).map(([name, value]) =>
+        element("div", "", element("dt", "", name), element("dd", "", visible(value)))));
+}
+
+/** Spells out the characters that would hide or reorder text. */
+export const visible = text => text.replace(/[\p{Cc}\p{Cf}]/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`);
+
+export const named = (text, className = "") => element("bdi", className, visible(text));
+
+export function bar(share) {
+    const filled = element("div", "");
+    filled.style.width = `${Math.min(100, Math.ceil(100 * share))}%`;
+    return element("div", "bar", filled);
+}
+
+export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
+
+const formatOf = options => {
+    const { format } = new Intl.NumberFormat("en", options);
+    return number => Number.isFinite(number) ? format(number) : "–";
+};
+
+export const whole = formatOf({ maximumFractionDigits: 0 });
+export const short = formatOf({ notation: "compact", maximumSignificantDigits: 3 });
+export const percent = formatOf({ style: "percent", maximumFractionDigits: 1, roundingMode: "floor" });
+export const rate = number => number < 10_000 ? whole(number) : short(number);
+
+function inUnits(number, units) {
+    const [name, size] = Object.entries(units).findLast(([, size]) => size <= Math.max(number, 1));
+    return `${Number((number / size).toFixed(number < 10 * size ? 1 : 0))} ${name}`;
+}
+
+export const bytes = number => inUnits(number, { B: 1, KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30 });
+export const duration = seconds => inUnits(seconds, { s: 1, min: 60, h: 3600, d: 86_400 });

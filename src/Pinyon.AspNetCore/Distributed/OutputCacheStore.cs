@@ -1,0 +1,48 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.OutputCaching;
+using Pinyon.AspNetCore.Serialization;
+
+namespace Pinyon.AspNetCore.Distributed;
+
+/// <summary>A group as the store of cached responses. The middleware logs a failure and serves without the cache.
+/// </summary>
+internal sealed class OutputCacheStore(Group group) : IOutputCacheBufferStore
+{
+    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return GroupBuffers.ToArray(await group.GetAsync(AnyText.KeyOf(key), cancellationToken));
+    }
+
+    public async ValueTask<bool> TryGetAsync(string key, PipeWriter destination, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        ArgumentNullException.ThrowIfNull(destination);
+        bool isFound = await GroupBuffers.ReadAsync(group, AnyText.KeyOf(key), destination, cancellationToken);
+        if (isFound) await destination.FlushAsync(cancellationToken);
+        return isFound;
+    }
+
+    public ValueTask SetAsync(
+        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        return SetAsync(key, new ReadOnlySequence<byte>(value), tags, validFor, cancellationToken);
+    }
+
+    public ValueTask SetAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        ReadOnlyMemory<string> tags,
+        TimeSpan validFor,
+        CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        var entry = new CacheValue { TimeToLive = validFor, Tags = AnyText.TagsOf(tags.ToArray()) };
+        return GroupBuffers.WriteAsync(group, AnyText.KeyOf(key), value, entry, cancellationToken);
+    }
+
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>
+        group.AsSecondLevel().ClearAsync(AnyText.TagOf(tag), cancellationToken);
+}

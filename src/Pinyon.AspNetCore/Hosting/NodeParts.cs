@@ -1,0 +1,131 @@
+using System.Diagnostics.Metrics;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Membership;
+using Pinyon.Membership.Dns;
+using Pinyon.Membership.Gossip;
+using Pinyon.Peering;
+using Pinyon.Peers;
+
+namespace Pinyon.AspNetCore.Hosting;
+
+/// <summary>Makes a node and its port from an application's services.</summary>
+internal static class NodeParts
+{
+    public static PinyonOptions OptionsOf(IServiceProvider services, string? key) =>
+        services.GetRequiredKeyedService<NodeSetup>(key).Options;
+
+    /// <summary>How the node and its peers talk: the same limits for the transport and the port.</summary>
+    public static PeeringOptions CreatePeeringOptions(IServiceProvider services, string? key)
+    {
+        PinyonOptions options = OptionsOf(services, key);
+        return new PeeringOptions
+        {
+            MaxInFlightBytes = options.MaxInFlightBytes,
+            Identity = options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.Time()),
+            InsecurePeers = options.InsecurePeers,
+            MaxConnections = DescriptorFit.PeerConnections(DescriptorFit.Limit),
+            TimeProvider = services.Time(),
+        };
+    }
+
+    public static PinyonNode CreateNode(IServiceProvider services, string? key)
+    {
+        PinyonOptions options = OptionsOf(services, key);
+        IPeerTransport transport = options.Transport
+            ?? services.GetKeyedService<IPeerTransport>(key)
+            ?? services.GetRequiredKeyedService<PeerTransport>(key);
+        return new PinyonNode(options.ToNodeOptions(MembershipOf(services, options, key), transport) with
+        {
+            WaitsForJoin = options.HandsOver && HasPort(services, options, key),
+            TimeProvider = services.Time(),
+            LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
+            MeterFactory = services.GetService<IMeterFactory>(),
+        });
+    }
+
+    public static GossipMembership CreateGossip(IServiceProvider services, string? key)
+    {
+        PinyonOptions options = OptionsOf(services, key);
+        return services.GetRequiredKeyedService<PeerTransport>(key).Join(
+            new GossipOptions
+            {
+                Self = SelfOf(options),
+                Seeds = [.. options.Join],
+                Cluster = options.Cluster,
+            },
+            services.GetRequiredService<ILoggerFactory>());
+    }
+
+    /// <summary>The source of members that follows DNS or etcd.</summary>
+    public static IJoinedMembership CreateDirectory(IServiceProvider services, string? key)
+    {
+        PinyonOptions options = OptionsOf(services, key);
+        var probe = services.GetRequiredKeyedService<PeerTransport>(key);
+        var loggers = services.GetRequiredService<ILoggerFactory>();
+        return options.Dns is { } name
+            ? new DnsMembership(SelfOf(options), name, probe, loggers, services.Time())
+            : options.Etcd!.Open(SelfOf(options), options.Cluster, probe, loggers, services.Time());
+    }
+
+    public static PeerPort CreatePort(IServiceProvider services, string? key)
+    {
+        var setup = services.GetRequiredKeyedService<NodeSetup>(key);
+        PinyonOptions options = setup.Options;
+        var loggers = services.GetRequiredService<ILoggerFactory>();
+        var node = services.GetRequiredKeyedService<PinyonNode>(key);
+        var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
+        PeerServer? server = EndPointOf(services, options, key, node) is { } endpoint
+            ? new PeerServer(node, endpoint, peering, loggers) { Listener = setup.Listener }
+            : null;
+        return new PeerPort(server, setup, peering.Identity)
+        {
+            Membership = MembershipOf(services, options, key) as IJoinedMembership,
+            Lifetime = services.GetService<IHostApplicationLifetime>(),
+            Node = options.HandsOver && server is not null ? node : null,
+        };
+    }
+
+    private static IMembership MembershipOf(IServiceProvider services, PinyonOptions options, string? key) =>
+        options.Membership
+        ?? FoundMembership(services, options, key)
+        ?? (!options.FindsMembers ? options.ListedMembers()
+            : options.Dns is not null || options.UsesEtcd ? services.GetRequiredKeyedService<IJoinedMembership>(key)
+            : services.GetRequiredKeyedService<GossipMembership>(key));
+
+    private static Member SelfOf(PinyonOptions options) =>
+        new(options.Name, $"{OwnAddress.Of(options)}", options.Weight);
+
+    private static IMembership? FoundMembership(IServiceProvider services, PinyonOptions options, string? key) =>
+        options.Members.Count > 0 ? null : services.GetKeyedService<IMembership>(key);
+
+    private static bool HasPort(IServiceProvider services, PinyonOptions options, string? key) =>
+        options.PeerEndPoint is not null || options.HasPeers || FoundMembership(services, options, key) is not null;
+
+    private static IPEndPoint? EndPointOf(
+        IServiceProvider services, PinyonOptions options, string? key, PinyonNode node) =>
+        options.PeerEndPoint
+        ?? (HasPort(services, options, key)
+            ? new IPEndPoint(DefaultAddress(options, node.Self.Address.Host), node.Self.Address.Port)
+            : null);
+
+    /// <summary>Every address, unless that is not allowed and members are on this machine.</summary>
+    private static IPAddress DefaultAddress(PinyonOptions options, string host)
+    {
+        bool isProven = options.PeerSecretFile is not null || options.PeerCertificate is not null;
+        return (isProven || options.InsecurePeers ? null : LoopbackOf(host)) ?? EveryAddress;
+    }
+
+    /// <summary>The address if only this machine can connect to it.</summary>
+    private static IPAddress? LoopbackOf(string host) =>
+        string.Equals(host, "localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback
+        : IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address) ? address
+        : null;
+
+    /// <summary>Kestrel takes IPv4 connections on the wildcard of IPv6 too.</summary>
+    private static IPAddress EveryAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+}

@@ -1,0 +1,116 @@
+using System.Diagnostics.Metrics;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
+using Pinyon.Observation;
+using Pinyon.Versions;
+
+namespace Pinyon.AspNetCore.Hybrid;
+
+/// <summary>Counts, logs and announces what happens in one cache.</summary>
+internal sealed partial class HybridEvents
+{
+    /// <summary>Milliseconds between two lines about one kind.</summary>
+    private const long LogInterval = 10_000;
+
+    private const int LongestLoggedKey = 100;
+
+    private static readonly HybridEventKind[] Kinds = Enum.GetValues<HybridEventKind>();
+
+    private readonly Counter[] _counts = [.. Kinds.Select(_ => new Counter())];
+    private readonly long[] _logAt = new long[Kinds.Length];
+    private readonly LogLevel[] _levels;
+    private readonly KeyValuePair<string, object?> _group;
+    private readonly Action<HybridEvent>? _handler;
+    private readonly Counter<long>? _byTag;
+    private readonly Meter _meter;
+    private readonly ILogger _logger;
+    private readonly MonotonicTime _time;
+
+    public HybridEvents(
+        string group,
+        GroupCounters counters,
+        PinyonHybridCacheOptions options,
+        Meter meter,
+        ILogger logger,
+        MonotonicTime time)
+    {
+        // Shared with the group, so that its traffic and hit ratio are whole and nothing is counted twice.
+        _counts[(int)HybridEventKind.LocalHit] = counters.FirstLevelHits;
+        _counts[(int)HybridEventKind.Load] = counters.FactoryCalls;
+        (_meter, _logger, _time, _handler) = (meter, logger, time, options.OnEvent);
+        _group = new("pinyon.group", group);
+        _levels = [.. Kinds.Select(kind => options.LogLevels.TryGetValue(kind, out var level) ? level : LogLevel.None)];
+        _byTag = options.ReportTagMetrics
+            ? meter.CreateCounter<long>("pinyon.hybrid.tag.events", "{event}", "Events of HybridCache, by tag.")
+            : null;
+        meter.CreateObservableCounter(
+            "pinyon.hybrid.events",
+            () => Kinds.Select(kind => new Measurement<long>(_counts[(int)kind].Value, _group, NameOf(kind))),
+            "{event}",
+            "Hits, loads, writes and failures of HybridCache.");
+    }
+
+    /// <summary>Publishes a figure of this cache.</summary>
+    public void Observe(string name, Func<long> read, string unit, string description) =>
+        _meter.CreateObservableUpDownCounter(name, () => new Measurement<long>(read(), _group), unit, description);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Note(HybridEventKind kind, string key, IEnumerable<string>? tags = null, Exception? fault = null)
+    {
+        _counts[(int)kind].Add(1);
+        bool isWatched = _handler is not null || _byTag is not null || _levels[(int)kind] is not LogLevel.None;
+        if (isWatched) Announce(new HybridEvent(kind, key, fault), tags ?? []);
+    }
+
+    [LoggerMessage(601, LogLevel.Warning, "This application has version 11 of the caching abstractions. Add the package"
+        + " Pinyon.Caching11 and call UseCaching11(), or a factory with a HybridCacheEntryContext can undo a removal.")]
+    public partial void NeedsCaching11();
+
+    private static KeyValuePair<string, object?> NameOf(HybridEventKind kind) =>
+        new("pinyon.event", SnakeCase<HybridEventKind>.Of(kind));
+
+    private static string AdviceOf(HybridEventKind kind) => kind switch
+    {
+        HybridEventKind.TooLarge => "The value is not cached; see MaximumPayloadBytes and MemoryBytes. ",
+        HybridEventKind.InvalidKey => "Nothing is cached: a key has 1 to MaximumKeyLength whole characters. ",
+        HybridEventKind.Unreadable => "It counts as a miss; that is normal while two versions run side by side. ",
+        HybridEventKind.Unwritable => "The value is not cached; register a serializer for its type. ",
+        HybridEventKind.ClusterFailed => "The call goes on without the cluster. ",
+        _ => "",
+    };
+
+    [LoggerMessage(EventId = 600, Message = "{Kind} with the key '{Key}'. {Advice}{Count} so far.")]
+    private partial void Happened(
+        LogLevel level, HybridEventKind kind, string key, string advice, long count, Exception? fault);
+
+    private void Announce(HybridEvent happened, IEnumerable<string> tags)
+    {
+        Log(happened);
+        if (_byTag is not null)
+        {
+            foreach (string tag in tags) _byTag.Add(1, _group, NameOf(happened.Kind), new("pinyon.tag", tag));
+        }
+
+        try
+        {
+            if (happened.Kind is not HybridEventKind.HandlerFailed) _handler?.Invoke(happened);
+        }
+        catch (Exception fault)
+        {
+            Note(HybridEventKind.HandlerFailed, happened.Key, fault: fault);
+        }
+    }
+
+    private void Log(HybridEvent happened)
+    {
+        var kind = (int)happened.Kind;
+        if (_levels[kind] is LogLevel.None) return;
+        (long now, long due) = (_time.Now, Volatile.Read(ref _logAt[kind]));
+        if (now < due || Interlocked.CompareExchange(ref _logAt[kind], now + LogInterval, due) != due) return;
+
+        // Keys come from requests, and must not forge lines.
+        string key = string.Concat(happened.Key.Take(LongestLoggedKey).Select(c => char.IsControl(c) ? '?' : c));
+        string advice = AdviceOf(happened.Kind);
+        Happened(_levels[kind], happened.Kind, key, advice, _counts[kind].Value, happened.Exception);
+    }
+}

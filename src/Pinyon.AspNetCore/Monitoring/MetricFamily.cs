@@ -1,0 +1,104 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using System.Text;
+using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
+
+namespace Pinyon.AspNetCore.Monitoring;
+
+/// <summary>The series of one instrument, under the name that OpenTelemetry's exporter for Prometheus gives it.
+/// </summary>
+internal sealed class MetricFamily
+{
+    /// <summary>Names of members are labels, and pods come and go without end.</summary>
+    private const int MaxSeries = 2000;
+
+    private readonly ConcurrentDictionary<Tag[], MetricSeries> _series = new(new TagsComparer());
+    private readonly Lock _adding = new();
+    private readonly Instrument _instrument;
+    private readonly string _type;
+    private readonly string _name;
+    private readonly double[]? _bounds;
+    private int _count;
+
+    public MetricFamily(Instrument instrument)
+    {
+        _instrument = instrument;
+        Type kind = instrument.GetType().GetGenericTypeDefinition();
+        _type = kind == typeof(Histogram<>) ? "histogram"
+            : kind == typeof(Counter<>) || kind == typeof(ObservableCounter<>) ? "counter"
+            : "gauge";
+        string unit = instrument.Unit switch { "s" => "_seconds", "By" => "_bytes", _ => "" };
+        _name = instrument.Name.Replace('.', '_');
+        if (!_name.EndsWith(unit, StringComparison.Ordinal)) _name += unit;
+        if (_type is "counter") _name += "_total";
+        if (_type is not "histogram") return;
+        _bounds = [.. (instrument as Histogram<double>)?.Advice?.HistogramBucketBoundaries ?? []];
+    }
+
+    /// <summary>Takes a measurement; only the first one of a series allocates.</summary>
+    public void Add(double value, ReadOnlySpan<Tag> tags)
+    {
+        _series.GetAlternateLookup<ReadOnlySpan<Tag>>().TryGetValue(tags, out MetricSeries? series);
+        (series ?? Begin(tags))?.Add(value);
+    }
+
+    /// <summary>Writes all series. If there is no room for more, it drops those that are unchanged.</summary>
+    public void WriteTo(StringBuilder text)
+    {
+        text.Append($"# HELP {_name} {_instrument.Description}\n# TYPE {_name} {_type}\n");
+        bool isFull = _count >= MaxSeries;
+        foreach ((Tag[] tags, MetricSeries series) in _series)
+        {
+            bool hasChanged = series.WriteTo(text, _name);
+
+            // An observable instrument reports its whole value at each scrape.
+            if (_instrument.IsObservable || (isFull && !hasChanged)) Remove(tags);
+        }
+    }
+
+    private MetricSeries? Begin(ReadOnlySpan<Tag> tags)
+    {
+        lock (_adding)
+        {
+            if (_count >= MaxSeries) return null;
+            Tag[] key = [.. tags];
+            if (_series.TryAdd(key, new MetricSeries(key, _bounds))) _count++;
+            return _series[key];
+        }
+    }
+
+    private void Remove(Tag[] tags)
+    {
+        lock (_adding)
+        {
+            if (_series.TryRemove(tags, out _)) _count--;
+        }
+    }
+
+    private sealed class TagsComparer : IEqualityComparer<Tag[]>, IAlternateEqualityComparer<ReadOnlySpan<Tag>, Tag[]>
+    {
+        public Tag[] Create(ReadOnlySpan<Tag> alternate) => [.. alternate];
+
+        public bool Equals(Tag[]? x, Tag[]? y) => Equals(x.AsSpan(), y!);
+
+        public bool Equals(ReadOnlySpan<Tag> alternate, Tag[] other)
+        {
+            if (alternate.Length != other.Length) return false;
+            for (int i = 0; i < other.Length; i++)
+            {
+                if (alternate[i].Key != other[i].Key || !Equals(alternate[i].Value, other[i].Value)) return false;
+            }
+
+            return true;
+        }
+
+        public int GetHashCode(Tag[] obj) => GetHashCode(obj.AsSpan());
+
+        public int GetHashCode(ReadOnlySpan<Tag> alternate)
+        {
+            HashCode hash = default;
+            foreach (Tag tag in alternate) hash.Add(tag.Value);
+            return hash.ToHashCode();
+        }
+    }
+}

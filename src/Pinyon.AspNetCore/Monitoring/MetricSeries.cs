@@ -1,0 +1,56 @@
+using System.Text;
+using static System.Globalization.CultureInfo;
+
+namespace Pinyon.AspNetCore.Monitoring;
+
+/// <summary>The measurements with one set of labels: their sum, and for a histogram their counts by bucket.</summary>
+/// <param name="tags">The labels.</param>
+/// <param name="bounds">The upper bounds of the buckets, ascending; null: it is no histogram.</param>
+internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[]? bounds)
+{
+    private readonly string _labels = string.Join(',', tags.Select(LabelOf));
+    private readonly long[] _counts = new long[(bounds?.Length ?? 0) + 1];
+    private double _sum;
+    private long _written;
+
+    public void Add(double value)
+    {
+        int bucket = 0;
+        while (bucket < bounds?.Length && value > bounds[bucket]) bucket++;
+        Interlocked.Increment(ref _counts[bucket]);
+        double sum;
+        do sum = _sum;
+        while (!Interlocked.CompareExchange(ref _sum, sum + value, sum).Equals(sum));
+    }
+
+    /// <returns>Whether there were measurements since the last call.</returns>
+    public bool WriteTo(StringBuilder text, string name)
+    {
+        if (bounds is null) text.Append(InvariantCulture, $"{name}{{{_labels}}} {_sum}\n");
+        else WriteHistogram(text, name, bounds);
+        long before = _written;
+        _written = _counts.Sum();
+        return _written > before;
+    }
+
+    private void WriteHistogram(StringBuilder text, string name, double[] upper)
+    {
+        long count = 0;
+        string comma = _labels.Length > 0 ? "," : "";
+        for (int i = 0; i < _counts.Length; i++)
+        {
+            count += Volatile.Read(ref _counts[i]);
+            string bound = i < upper.Length ? upper[i].ToString("g", InvariantCulture) : "+Inf";
+            text.Append(InvariantCulture, $"{name}_bucket{{{_labels}{comma}le=\"{bound}\"}} {count}\n");
+        }
+
+        text.Append(InvariantCulture, $"{name}_sum{{{_labels}}} {_sum}\n{name}_count{{{_labels}}} {count}\n");
+    }
+
+    private static string LabelOf(KeyValuePair<string, object?> tag)
+    {
+        var value = new StringBuilder(Convert.ToString(tag.Value, InvariantCulture));
+        value.Replace(@"\", @"\\").Replace("\"", "\\\"").Replace("\n", @"\n");
+        return $"{tag.Key.Replace('.', '_')}=\"{value}\"";
+    }
+}

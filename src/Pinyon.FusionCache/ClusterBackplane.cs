@@ -1,0 +1,67 @@
+using Pinyon.Blocking;
+using Pinyon.Groups;
+using ZiggyCreatures.Caching.Fusion;
+using ZiggyCreatures.Caching.Fusion.Backplane;
+
+namespace Pinyon.FusionCache;
+
+/// <summary>Sends the notifications of one cache straight to all members.</summary>
+/// <remarks>Publishing fails if a member may have missed one, so that auto-recovery sends it again.</remarks>
+internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpan timeout, TimeProvider time)
+    : IFusionCacheBackplane, IDisposable
+{
+    private UnconfirmedSets? _sets;
+    private IDisposable? _subscription;
+
+    public void Subscribe(BackplaneSubscriptionOptions options)
+    {
+        Listen(options);
+        options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: false));
+    }
+
+    public ValueTask SubscribeAsync(BackplaneSubscriptionOptions options)
+    {
+        Listen(options);
+        return options.ConnectHandlerAsync?.Invoke(new BackplaneConnectionInfo(isReconnection: false)) ?? default;
+    }
+
+    public void Unsubscribe() => Dispose();
+
+    public ValueTask UnsubscribeAsync()
+    {
+        Dispose();
+        return default;
+    }
+
+    public ValueTask PublishAsync(
+        BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
+        new(SendAsync(message, token));
+
+    public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
+        BlockingCall.Run(leaving => SendAsync(message, leaving), timeout, token);
+
+    public void Dispose()
+    {
+        _subscription?.Dispose();
+        _sets?.Dispose();
+    }
+
+    private Task SendAsync(BackplaneMessage message, CancellationToken token) => _sets?.SendAsync(message, token)
+        ?? throw new InvalidOperationException("The backplane has no channel: subscribe first.");
+
+    private void Listen(BackplaneSubscriptionOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        Unsubscribe();
+        CacheKey channel = prefix + options.ChannelName;
+        _sets = new UnconfirmedSets(
+            (message, token) => channels.PublishAsync(channel, BackplaneMessage.ToByteArray(message), token), time);
+        _subscription = channels.Subscribe(channel, async bytes =>
+        {
+            var message = BackplaneMessage.FromByteArray(bytes.ToArray());
+            _sets.DropOlder(message);
+            if (options.IncomingMessageHandlerAsync is { } handler) await handler(message);
+            else options.IncomingMessageHandler?.Invoke(message);
+        });
+    }
+}

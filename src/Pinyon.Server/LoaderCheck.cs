@@ -1,0 +1,93 @@
+using Pinyon.Loading;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Groups;
+using Pinyon.Server.Configuration.Values;
+
+namespace Pinyon.Server;
+
+/// <summary>Tries loaders with one key each: all of them for <c>--check</c>, and databases when a node starts.
+/// </summary>
+/// <remarks>A node only logs the result: a cache is needed most while its database is in trouble.</remarks>
+internal sealed partial class LoaderCheck(
+    ServerOptions options, ServerGroups groups, ILoggerFactory loggers, TimeProvider time) : BackgroundService
+{
+    /// <summary>Prints a line for each configured group.</summary>
+    /// <returns>The exit code.</returns>
+    public static async Task<int> PrintAsync(ServerOptions options, TextWriter output, TimeProvider time)
+    {
+        await output.WriteLineAsync("ok      the configuration");
+        foreach (string warning in options.Warnings) await output.WriteLineAsync($"note    {warning}");
+        using var groups = new ServerGroups(options, time);
+        Outcome[] outcomes = await Task.WhenAll(
+            options.Groups.Select(group => TryAsync(group, groups, time, CancellationToken.None)));
+        foreach (Outcome outcome in outcomes)
+        {
+            await output.WriteLineAsync($"{(outcome.Works ? "ok" : "FAILED"),-8}{outcome.Group}: {outcome.Text}");
+        }
+
+        return Array.TrueForAll(outcomes, outcome => outcome.Works) ? ExitCodes.Ok : ExitCodes.LoaderFailed;
+    }
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => Task.WhenAll(
+        options.Groups.Where(group => group.Database is not null).Select(group => LogAsync(group, stoppingToken)));
+
+    private async Task LogAsync(GroupSetting group, CancellationToken stoppingToken)
+    {
+        ILogger logger = loggers.CreateLogger("Pinyon");
+        Outcome outcome = await TryAsync(group, groups, time, stoppingToken);
+        if (outcome.Works) LogWorks(logger, outcome.Group);
+        else if (!stoppingToken.IsCancellationRequested) LogFails(logger, outcome.Group, outcome.Text);
+    }
+
+    private static async Task<Outcome> TryAsync(
+        GroupSetting setting, ServerGroups groups, TimeProvider time, CancellationToken cancellationToken)
+    {
+        GroupOptions group = groups.All.First(group => group.Name == setting.Options.Name);
+        if (group.Loader is null) return new Outcome(group.Name, Works: true, "It has no loader.");
+
+        LoadResult result = await LoadAsync(group, setting.CheckKey, time, cancellationToken);
+        return new Outcome(group.Name, result.Kind is LoadKind.Found or LoadKind.NotFound, result.Kind switch
+        {
+            LoadKind.Found => $"The key '{setting.CheckKey}' has {result.Bytes.Length} bytes.",
+            LoadKind.NotFound => $"The origin answers, and has no key '{setting.CheckKey}'.",
+            LoadKind.TimedOut => $"No answer within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
+            _ => result.Message,
+        });
+    }
+
+    private static async Task<LoadResult> LoadAsync(
+        GroupOptions group, string key, TimeProvider time, CancellationToken cancellationToken)
+    {
+        using var call = new CancellationTokenSource();
+        CancellationToken token = call.Token;
+        Task<LoadResult> load = Task.Factory.StartNew(
+            () => group.Loader!(key, new LoadContext(group.Name, isRefresh: false), token).AsTask(),
+            token,
+            TaskCreationOptions.LongRunning,   // it may block
+            TaskScheduler.Default).Unwrap();
+        try
+        {
+            return await load.WaitAsync(group.LoadTimeout, time, cancellationToken);
+        }
+        catch (Exception) when (!load.IsCompleted)
+        {
+            // The process may end next: give the cancellation a moment to reach the database.
+            await Task.WhenAll(call.CancelAsync(), load)
+                .WaitAsync(TimeSpan.FromSeconds(1), time, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return LoadResult.TimedOut;
+        }
+        catch (Exception fault)
+        {
+            return LoadResult.Failed(FaultText.Of(fault));
+        }
+    }
+
+    [LoggerMessage(20, LogLevel.Information, "The database of the group {Group} answers its query.")]
+    private static partial void LogWorks(ILogger logger, string group);
+
+    [LoggerMessage(21, LogLevel.Warning, "The group {Group} cannot load now; every miss tries again. {Reason}")]
+    private static partial void LogFails(ILogger logger, string group, string reason);
+
+    private sealed record Outcome(string Group, bool Works, string Text);
+}

@@ -1,0 +1,55 @@
+using System.Data.Common;
+using MySqlConnector;
+
+namespace Pinyon.Server.Loaders.Sql;
+
+/// <summary>Loads from MySQL and MariaDB.</summary>
+internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
+{
+    // The errors for a WITH that names fewer columns than its query has.
+    private const int ColumnsOfMySql = 1353;
+    private const int ColumnsOfMariaDb = 4002;
+
+    private readonly MySqlDataSource _pool = new(new MySqlConnectionStringBuilder(source.Connection)
+    {
+        Pooling = true,
+        MinimumPoolSize = 0,
+        MaximumPoolSize = (uint)source.MaxConnections,
+        ConnectionTimeout = ConnectSeconds,
+        DefaultCommandTimeout = (uint)source.TimeoutSeconds,
+        ConnectionIdleTimeout = IdleSeconds,
+        ConnectionReset = false,
+        IgnorePrepare = false,
+        GuidFormat = MySqlGuidFormat.None,
+    }.ConnectionString);
+
+    public override void Dispose() => _pool.Dispose();
+
+    protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
+        await _pool.OpenConnectionAsync(cancellationToken);
+
+    // The driver reads a row whole, so the server cuts the value: after so many characters, of up to four bytes each.
+    protected override DbCommand CommandFor(string key) => new MySqlCommand(
+        $"WITH pinyon_query (v) AS {Source.Subquery} "
+            + $"SELECT LEFT(v, {Source.MaxBytes + 1}) FROM pinyon_query LIMIT {MaxRows}")
+    {
+        Parameters = { new MySqlParameter("@key", key) },
+    };
+
+    // Otherwise the driver writes the key into the text, with escapes that not every sql_mode understands.
+    protected override Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) =>
+        command.PrepareAsync(cancellationToken);
+
+    protected override string? RefusalOf(Exception fault) => (fault as MySqlException)?.ErrorCode switch
+    {
+        null or MySqlErrorCode.None => null,
+        MySqlErrorCode.AccessDenied => "it refuses the user or the password",
+        MySqlErrorCode.UnknownDatabase => "the server has no database of that name",
+        MySqlErrorCode.ConnectionCountError => "it has too many connections",
+        MySqlErrorCode.UnableToConnectToHost => "it is not reachable, or not with these TLS settings",
+        MySqlErrorCode code => $"it refuses the connection with error {(int)code}",
+    };
+
+    protected override LoadResult? ResultOf(Exception fault) =>
+        fault is MySqlException { Number: ColumnsOfMySql or ColumnsOfMariaDb } ? ManyColumns : null;
+}

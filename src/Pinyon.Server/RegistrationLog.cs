@@ -1,0 +1,29 @@
+using Pinyon.Membership;
+using Pinyon.Server.Configuration;
+
+namespace Pinyon.Server;
+
+/// <summary>Logs when all expected members are there, in the words that scripts around springcache wait for.</summary>
+internal sealed partial class RegistrationLog(PinyonNode node, ServerOptions options, ILogger<RegistrationLog> logger)
+    : ICompanion
+{
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        if (MissingIn(node.Membership.Current) is { Length: > 0 } missing) LogMissing(logger, missing);
+        await foreach (MembershipSnapshot snapshot in node.Membership.WatchAsync(cancellationToken))
+        {
+            if (MissingIn(snapshot).Length > 0) continue;
+            LogComplete(logger);
+            return;
+        }
+    }
+
+    private string MissingIn(MembershipSnapshot snapshot) => string.Join(", ", options.ExpectedMembers.Except(
+        snapshot.Members.Where(member => member.IsLiving).Select(member => member.Name), StringComparer.Ordinal));
+
+    [LoggerMessage(1, LogLevel.Information, "Not registered yet: {Names}. This node answers without them.")]
+    private static partial void LogMissing(ILogger logger, string names);
+
+    [LoggerMessage(2, LogLevel.Information, "other servers are registered")]
+    private static partial void LogComplete(ILogger logger);
+}

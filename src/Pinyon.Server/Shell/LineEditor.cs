@@ -1,0 +1,45 @@
+namespace Pinyon.Server.Shell;
+
+/// <summary>The line that is being typed, and those before it. Keys in, text out: it knows no terminal.</summary>
+internal sealed class LineEditor
+{
+    private const int MostRemembered = 100;
+
+    private readonly List<string> _history = [];
+    private int _recalled;
+
+    /// <summary>The text to the left of the cursor.</summary>
+    public string Left { get; private set; } = "";
+
+    /// <summary>The text from the cursor on.</summary>
+    public string Right { get; private set; } = "";
+
+    private int LastLength => Left is [.., _, var last] && char.IsLowSurrogate(last) ? 2 : Math.Min(1, Left.Length);
+
+    private int NextLength => Right is [var next, _, ..] && char.IsHighSurrogate(next) ? 2 : Math.Min(1, Right.Length);
+
+    public void Press(ConsoleKeyInfo key) => (Left, Right) = (key.Key, key.Modifiers) switch
+    {
+        (ConsoleKey.Backspace, _) => (Left[..^LastLength], Right),
+        (ConsoleKey.Delete, _) or (ConsoleKey.D, ConsoleModifiers.Control) => (Left, Right[NextLength..]),
+        (ConsoleKey.LeftArrow, _) => (Left[..^LastLength], Left[^LastLength..] + Right),
+        (ConsoleKey.RightArrow, _) => (Left + Right[..NextLength], Right[NextLength..]),
+        (ConsoleKey.Home, _) or (ConsoleKey.A, ConsoleModifiers.Control) => ("", Left + Right),
+        (ConsoleKey.End, _) or (ConsoleKey.E, ConsoleModifiers.Control) => (Left + Right, ""),
+        (ConsoleKey.U, ConsoleModifiers.Control) => ("", Right),
+        (ConsoleKey.UpArrow, _) when _recalled > 0 => (_history[--_recalled], ""),
+        (ConsoleKey.DownArrow, _) when _recalled < _history.Count =>
+            (_history.ElementAtOrDefault(++_recalled) ?? "", ""),
+        _ => (char.IsControl(key.KeyChar) ? Left : Left + key.KeyChar, Right),
+    };
+
+    /// <summary>Returns the line, and begins an empty one.</summary>
+    public string Enter()
+    {
+        string line = Left + Right;
+        if (line.Length > 0 && line != _history.LastOrDefault()) _history.Add(line);
+        if (_history.Count > MostRemembered) _history.RemoveAt(0);
+        (Left, Right, _recalled) = ("", "", _history.Count);
+        return line;
+    }
+}

@@ -1,0 +1,123 @@
+using System.Text;
+using Pinyon.Membership;
+
+namespace Pinyon.Server.Shell;
+
+/// <summary>The commands of the shell: a line in, its answer out.</summary>
+/// <param name="keyspaces">The groups of this node by name.</param>
+/// <param name="members">Its cluster.</param>
+/// <param name="time">Measures pings.</param>
+internal sealed class ShellCommands(
+    IReadOnlyDictionary<string, Keyspace> keyspaces, MemberList members, TimeProvider time)
+{
+    private static readonly (string Usage, string Meaning)[] Help =
+    [
+        ("get KEY", "shows a value; a group with a loader loads a missing one"),
+        ("set KEY VALUE", "stores the rest of the line; quote a key with spaces"),
+        ("delete KEY", "removes a value"),
+        ("owner KEY", "shows which member has a key"),
+        ("use GROUP", "chooses the group of these commands"),
+        ("nodes", "lists the members, and pings them"),
+        ("heartbeats on|off", "shows a ping of every member each second"),
+        ("help", "shows this list"),
+        ("quit", "hands the entries over and stops this node, as Ctrl-D does"),
+    ];
+
+    private string _group = PinyonNodeOptions.DefaultGroup;
+
+    public string Prompt => $"{members.OwnName}{(_group is PinyonNodeOptions.DefaultGroup ? "" : $" {_group}")}> ";
+
+    public bool ShowsHeartbeats { get; private set; }
+
+    private Keyspace Keyspace => keyspaces[_group];
+
+    /// <returns>The answer; null if the line says to quit.</returns>
+    public async Task<string?> RunAsync(string line, CancellationToken cancellationToken)
+    {
+        if (line.Length > Terminal.MaxLine) return $"A line has at most {Terminal.MaxLine:N0} characters.";
+        (string command, string arguments) = ShellText.Split(line);
+        (string word, string rest) = ShellText.Split(arguments);
+        try
+        {
+            return (command.ToLowerInvariant(), word, rest) switch
+            {
+                ("", "", "") => "",
+                ("get", not "", "") => await GetAsync(word, cancellationToken),
+                ("set", not "", not "") => await SetAsync(word, rest, cancellationToken),
+                ("delete", not "", "") => await Keyspace.DeleteAsync(word, cancellationToken) ? "deleted" : "(none)",
+                ("owner", not "", "") => Describe(await Keyspace.ExplainAsync(word, cancellationToken)),
+                ("use", not "", "") => Use(word),
+                ("nodes", "", "") => await ListAsync(cancellationToken),
+                ("heartbeats", "on" or "off", "") => ShowHeartbeats(word is "on"),
+                ("help" or "?", _, _) => string.Join('\n', Help.Select(row => $"{row.Usage,-19}{row.Meaning}")),
+                ("quit" or "exit", "", "") => null,
+                (var other, _, _) => UsageOf(other),
+            };
+        }
+        catch (ArgumentException)
+        {
+            return $"A key is text of at most {CacheKey.MaxLength:N0} bytes.";
+        }
+        catch (Exception fault) when (fault is not OperationCanceledException)
+        {
+            return $"failed: {fault.Message}";
+        }
+    }
+
+    /// <summary>Pings all other members.</summary>
+    public async Task<string> HeartbeatAsync(CancellationToken cancellationToken)
+    {
+        string[] others = await Task.WhenAll(members.Living.Where(member => member.Name != members.OwnName)
+            .Select(async member => $"{member.Name} {await PingAsync(member, cancellationToken)}"));
+        return $"heartbeat: {(others.Length > 0 ? string.Join(", ", others) : "no other members")}";
+    }
+
+    private static string UsageOf(string command) =>
+        Help.Where(row => ShellText.Split(row.Usage).Word == command).Select(row => $"Usage: {row.Usage}")
+            .FirstOrDefault("There is no such command; help lists them.");
+
+    private static string Describe(KeyExplanation key) =>
+        $"{key.Owner.Name} (slot {key.Slot}, {(key.IsFound ? "has" : "does not have")} a value)";
+
+    private async Task<string> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
+        await Keyspace.GetAsync(key, cancellationToken) is not { } entry ? "(none)"
+        : entry.Length == 0 ? "(empty)"
+        : await ShellText.ShowAsync(entry, cancellationToken);
+
+    private async Task<string> SetAsync(CacheKey key, string text, CancellationToken cancellationToken)
+    {
+        string value = ShellText.Split(text) is (var word, "") ? word : text;
+        await Keyspace.SetAsync(key, new CacheValue(Encoding.UTF8.GetBytes(value)), cancellationToken);
+        return "stored";
+    }
+
+    private string Use(string group)
+    {
+        if (!keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", keyspaces.Keys.Order())}.";
+        _group = group;
+        return "";
+    }
+
+    private string ShowHeartbeats(bool shows)
+    {
+        ShowsHeartbeats = shows;
+        return shows ? "Heartbeats are shown." : "Heartbeats are hidden; the members still watch each other.";
+    }
+
+    private async Task<string> ListAsync(CancellationToken cancellationToken)
+    {
+        Member[] all = [.. members.Living];
+        return string.Join('\n', await Task.WhenAll(all.Select(async member =>
+            $"{member.Name.PadRight(all.Max(each => each.Name.Length))}  {member.Address,-21}  "
+                + $"{member.State.ToString().ToLowerInvariant(),-7}  {await PingAsync(member, cancellationToken)}")));
+    }
+
+    private async Task<string> PingAsync(Member member, CancellationToken cancellationToken)
+    {
+        if (member.Name == members.OwnName) return "this node";
+        long start = time.GetTimestamp();
+        return await members.PingAsync(member.Name, cancellationToken)
+            ? $"{time.GetElapsedTime(start).TotalMilliseconds:0.0} ms"
+            : "no answer";
+    }
+}

@@ -1,0 +1,35 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Pinyon.Server.Supervision;
+
+/// <summary><c>pinyon-server --health</c>: asks the node beside it whether it is ready. The image has no curl.
+/// </summary>
+internal static class HealthProbe
+{
+    private const int MaxAnswerBytes = 16 << 10;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+
+    /// <summary>Prints the node's answer, or why there is none, and returns whether the node is ready.</summary>
+    [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
+    [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
+    public static async Task<bool> AskAsync(Uri health, TextWriter output)
+    {
+        using var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
+        handler.SslOptions.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
+        using var client = new HttpClient(handler) { Timeout = Patience };
+        client.MaxResponseContentBufferSize = MaxAnswerBytes;
+        try
+        {
+            using HttpResponseMessage answer = await client.GetAsync(health);
+            await output.WriteLineAsync((await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync()).Trim());
+            return true;
+        }
+        catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
+        {
+            string reason = fault is HttpRequestException ? fault.Message : $"no answer in {Patience.TotalSeconds} s";
+            await output.WriteLineAsync($"No node is ready at {health}: {reason.TrimEnd('.')}.");
+            return false;
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using System.Globalization;
+using System.Net.Sockets;
+
+namespace Pinyon.Server.Supervision;
+
+/// <summary>Reports to systemd that the node is ready, that it is alive, and that it stops; see sd_notify(3).</summary>
+/// <remarks>
+/// Signs of life come from the thread pool, which also answers clients: they end when the process or that pool hangs.
+/// They do not depend on other members, whose trouble no restart of this node cures.
+/// Microsoft.Extensions.Hosting.Systemd has no watchdog, and would replace the format of the log.
+/// </remarks>
+internal sealed partial class SystemdNotifier : IDisposable
+{
+    private const int SignsPerPeriod = 3;
+
+    private readonly string _socket;
+    private readonly ILogger _logger;
+    private readonly ITimer? _watchdog;
+    private bool _hasFailed;
+
+    private SystemdNotifier(string socket, IHostApplicationLifetime lifetime, ILogger logger)
+    {
+        _socket = socket;
+        _logger = logger;
+        lifetime.ApplicationStarted.Register(() => Send("READY=1"u8));
+        lifetime.ApplicationStopping.Register(() => Send("STOPPING=1"u8));
+        if (WatchdogInterval() is { } interval)
+        {
+            _watchdog = TimeProvider.System.CreateTimer(_ => Send("WATCHDOG=1"u8), null, interval, interval);
+        }
+    }
+
+    /// <summary>Follows the life of the process; null if systemd does not ask for that.</summary>
+    public static SystemdNotifier? Start(IHostApplicationLifetime lifetime, ILogger logger) =>
+        Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is { Length: > 0 } socket
+            ? new SystemdNotifier(socket, lifetime, logger)
+            : null;
+
+    public void Dispose() => _watchdog?.Dispose();
+
+    private static TimeSpan? WatchdogInterval()
+    {
+        bool isWatched = (NumberIn("WATCHDOG_PID") ?? Environment.ProcessId) == Environment.ProcessId;
+        return isWatched && NumberIn("WATCHDOG_USEC") is > 0 and long microseconds
+            ? TimeSpan.FromMilliseconds(Math.Clamp(microseconds / 1000 / SignsPerPeriod, 1, int.MaxValue))
+            : null;
+    }
+
+    private static long? NumberIn(string variable) =>
+        long.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out long number)
+            ? number
+            : null;
+
+    private void Send(ReadOnlySpan<byte> state)
+    {
+        try
+        {
+            using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+            socket.SendTimeout = 1000;
+            socket.Connect(new UnixDomainSocketEndPoint(_socket[0] == '@' ? $"\0{_socket[1..]}" : _socket));
+            socket.Send(state);
+        }
+        catch (Exception fault) when (fault is SocketException or ArgumentException)
+        {
+            if (!Interlocked.Exchange(ref _hasFailed, true)) LogFailed(_logger, _socket, fault.Message);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Warning, "systemd cannot be notified at {Socket} (NOTIFY_SOCKET): {Reason}")]
+    private static partial void LogFailed(ILogger logger, string socket, string reason);
+}

@@ -1,0 +1,112 @@
+using Pinyon.Cluster;
+using Pinyon.Observation;
+using Pinyon.Versions;
+
+namespace Pinyon.Handoff;
+
+/// <summary>Keeps a member that was off the list for longer than a tombstone lives from bringing back what was removed
+/// during that time (R7, R8).</summary>
+/// <param name="views">The cluster.</param>
+/// <param name="sources">The groups.</param>
+/// <param name="tombstoneLife">In milliseconds.</param>
+/// <param name="node">This node.</param>
+internal sealed class Absences(
+    ViewPublisher views, IReadOnlyList<ISlotSource> sources, long tombstoneLife, NodeContext node)
+    : IViewObserver
+{
+    // The member itself may not know that it was away: it was frozen, or kept its list. So the others say it, in every
+    // take and give and in the answers to them, one of which comes before any entry moves. It then drops what is older
+    // than a tombstone's life. What is younger stays, because a removal of it is still known.
+    //
+    // After a split each side says so of the other one, and if both dropped, one node's absence would empty the
+    // cluster. So they say how large their side is, and only the smaller one drops:
+    //
+    //   side = members that stayed together (15 bits) | end of their ring's fingerprint (16 bits), for a tie
+
+    private const int RingBits = 16;
+
+    /// <summary>Members that are remembered; the one that has been gone longest makes room.</summary>
+    private const int MostAbsent = 1_024;
+
+    /// <summary>For how many milliseconds after its return a member learns of its absence.</summary>
+    private const long ReturnTime = 60_000;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, (long GoneAt, long? BackAt)> _absent = [];
+    private uint _side;
+
+    /// <summary>This node has nothing that it got before this time and that could be out of date.</summary>
+    private long _freshAt = node.Time.Now;
+
+    /// <summary>The members that are remembered.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_lock) return _absent.Count;
+        }
+    }
+
+    /// <summary>This node's side, if a member was away from it for too long; else 0.</summary>
+    public uint SideWithout(string member)
+    {
+        lock (_lock) return AbsenceLocked(member) > tombstoneLife ? _side : 0;
+    }
+
+    /// <summary>Takes a member's <see cref="SideWithout"/> of this node.</summary>
+    public void Hear(string member, uint side)
+    {
+        if (side == 0) return;
+        ClusterView view = views.Current;
+        int members = view.Members.Length + (view.Find(member) is null ? 1 : 0);
+        lock (_lock)
+        {
+            bool isSmaller = AbsenceLocked(member) > ReturnTime ? _side < side : 2 * (side >> RingBits) >= members;
+            if (!isSmaller || node.Time.Now - _freshAt <= tombstoneLife) return;
+            _freshAt = node.Time.Now;
+            ulong old = HybridClock.Subtract(node.Clock.Now, TimeSpan.FromMilliseconds(tombstoneLife));
+            foreach (ISlotSource source in sources) source.DropUpTo(old);
+        }
+
+        views.Leases.Renumber();   // others may have copies of it
+        NodeLog.WasAway(node.Logger, member);
+    }
+
+    void IViewObserver.Changing(ClusterView before, ClusterView after)
+    {
+        if (before.Members == after.Members) return;
+        long now = node.Time.Now;
+        lock (_lock)
+        {
+            if (before.Mine.IsEmpty) _freshAt = now;   // it had given everything away
+            foreach (MemberLink link in before.Links.Where(link => after.Find(link.Member.Name) is null))
+            {
+                if (_absent.Count == MostAbsent) _absent.Remove(_absent.MinBy(each => each.Value.GoneAt).Key);
+                _absent[link.Member.Name] = (now, null);
+            }
+
+            foreach ((string name, (long goneAt, long? backAt)) in _absent.ToArray())
+            {
+                if (backAt is null && after.Find(name) is not null) _absent[name] = (goneAt, now);
+                else if (now - backAt > ReturnTime) _absent.Remove(name);
+            }
+
+            // Members return one by one, and are not of this side.
+            bool isHealing = _absent.Values.Any(each => each.BackAt - each.GoneAt > ReturnTime);
+            if (isHealing && after.Members.Length >= before.Members.Length) return;
+            _side = ((uint)after.Members.Length << RingBits) | (ushort)after.Ring;
+        }
+    }
+
+    void IViewObserver.Changed(ClusterView before, ClusterView after)
+    {
+    }
+
+    /// <summary>For how long a member is away, or was until a moment ago.</summary>
+    private long AbsenceLocked(string member)
+    {
+        if (!_absent.TryGetValue(member, out (long GoneAt, long? BackAt) times)) return 0;
+        long end = times.BackAt ?? node.Time.Now;
+        return node.Time.Now - end > ReturnTime ? 0 : end - times.GoneAt;
+    }
+}

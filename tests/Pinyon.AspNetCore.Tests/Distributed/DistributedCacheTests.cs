@@ -1,0 +1,119 @@
+using System.Buffers;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Distributed;
+
+namespace Pinyon.AspNetCore.Tests.Distributed;
+
+/// <summary>What the kit leaves open.</summary>
+public sealed class DistributedCacheTests : IAsyncLifetime
+{
+    private readonly Instances _instances = new(1, 1);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private IBufferDistributedCache Cache => _instances.Service<IBufferDistributedCache>(0);
+
+    [Fact]
+    public async Task AddDistributedCache_AfterOtherCalls_ReplacesTheirCacheAndKeepsTheirOptions()
+    {
+        IServiceCollection services = new ServiceCollection().AddLogging().AddDistributedMemoryCache();
+        services.AddPinyon(options => options.MemoryBytes = 16 << 20)
+            .AddGroup("distributed", group => group with { HotCopies = true })
+            .AddDistributedCache();
+        services.AddPinyon("other", options => options.MemoryBytes = 16 << 20).AddDistributedCache();
+        await using ServiceProvider provider = services.BuildServiceProvider();
+
+        var cache = provider.GetRequiredService<IDistributedCache>().ShouldBeOfType<DistributedCache>();
+        await cache.SetAsync("key", [1], Token);
+
+        (await provider.GetRequiredKeyedService<IDistributedCache>("other").GetAsync("key", Token)).ShouldBeNull();
+        var options = provider.GetRequiredService<IOptionsMonitor<PinyonOptions>>();
+        options.CurrentValue.Groups.Single().HotCopies.ShouldBeTrue();
+        options.Get("other").Groups.Single().HotCopies.ShouldBeFalse();
+    }
+
+    [Theory]
+    [InlineData(1, 3)]
+    [InlineData(3, 1)]
+    [InlineData(-1, 3)]
+    public async Task AbsoluteExpirations_BothSet_TheEarlierWinsEvenIfItIsPast(int moment, int span)
+    {
+        await Cache.SetAsync("key", [1], Token);
+        var options = new DistributedCacheEntryOptions()
+            .SetAbsoluteExpiration(_instances.Clock.UtcNow.AddHours(moment))
+            .SetAbsoluteExpiration(TimeSpan.FromHours(span));
+
+        await Cache.SetAsync("key", [2], options, Token);
+        _instances.Clock.Advance(TimeSpan.FromHours(2));
+
+        (await Cache.GetAsync("key", Token)).ShouldBeNull();
+    }
+
+    [Fact]
+    public async Task Expirations_WithoutEnd_AreTaken()
+    {
+        var options = new DistributedCacheEntryOptions()
+            .SetAbsoluteExpiration(DateTimeOffset.MaxValue)
+            .SetSlidingExpiration(TimeSpan.MaxValue);
+
+        await Cache.SetAsync(KeyOf(1), [1], options, Token);
+        _instances.Clock.Advance(TimeSpan.FromDays(400));
+
+        (await Cache.GetAsync(KeyOf(1), Token)).ShouldBe([1]);
+    }
+
+    [Fact]
+    public async Task Keys_CutInsideACharacter_StayDifferent()
+    {
+        await Cache.SetAsync("a\uD83C", [1], Token);
+        await Cache.SetAsync("a\uD83D", [2], Token);
+
+        (await Cache.GetAsync("a\uD83C", Token)).ShouldBe([1]);
+    }
+
+    [Fact]
+    public async Task Buffers_WithALongValue_AreNotCopiedOnTheHeap()
+    {
+        (string key, IBufferDistributedCache cache, byte[] value) = (KeyOf(0), Cache, new byte[1 << 20]);
+        var destination = new ArrayBufferWriter<byte>(value.Length);
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        Task set = cache.SetAsync(key, new ReadOnlySequence<byte>(value), new(), Token).AsTask();
+        Task get = cache.TryGetAsync(key, destination, Token).AsTask();
+        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        destination.WrittenCount.ShouldBe(value.Length, "all of it has happened on this thread");
+        allocated.ShouldBeLessThan(value.Length / 4);
+        await Task.WhenAll(set, get);
+    }
+
+    [Fact]
+    public Task Get_OnASchedulerOfOneThread_DoesNotWaitForIt() => Task.Factory.StartNew(
+        () =>
+        {
+            Cache.Set(KeyOf(1), new byte[100_000]);
+            Cache.Get(KeyOf(1))!.Length.ShouldBe(100_000);
+            SynchronizationContext.Current.ShouldBeNull();
+        },
+        Token,
+        TaskCreationOptions.None,
+        new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
+
+    [Fact]
+    public async Task Get_InTheContinuationOfAReply_GetsItsOwnReply()
+    {
+        for (byte i = 0; i < 10; i++)
+        {
+            await Cache.SetAsync(KeyOf(1), [i], Token);
+            Cache.Get(KeyOf(1)).ShouldBe([i]);
+        }
+    }
+
+    public ValueTask InitializeAsync() => new(_instances.StartAsync(node => node.AddDistributedCache()));
+
+    public ValueTask DisposeAsync() => _instances.DisposeAsync();
+
+    private string KeyOf(int member) => Instances.KeysOf(_instances[0], member).First();
+}

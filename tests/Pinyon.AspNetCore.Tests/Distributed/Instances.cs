@@ -1,0 +1,62 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Membership;
+
+namespace Pinyon.AspNetCore.Tests.Distributed;
+
+/// <summary>Instances of a web application in this process, whose nodes talk over loopback.</summary>
+/// <param name="weights">The weight of each node.</param>
+internal sealed class Instances(params int[] weights) : IAsyncDisposable
+{
+    private readonly List<WebApplication> _all = [];
+
+    public StillClock Clock { get; } = new();
+
+    public WebApplication this[int number] => _all[number % _all.Count];
+
+    public static Member MemberAt(int number, int port, int weight = 1) =>
+        new($"n{number}", $"127.0.0.1:{port}", weight);
+
+    public static WebApplication Build(int number, Member[] members, TimeProvider time, Action<PinyonBuilder> add)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = "Production" });
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRoutingCore().AddSingleton(time);
+        add(builder.AddPinyon(options =>
+        {
+            options.Name = members[number].Name;
+            options.MemoryBytes = 64 << 20;
+            options.RequestTimeout = TimeSpan.FromSeconds(30);
+            options.HandsOver = false;
+            Array.ForEach(members, options.Members.Add);
+        }));
+        return builder.Build();
+    }
+
+    /// <summary>Keys that a member owns.</summary>
+    public static IEnumerable<string> KeysOf(WebApplication app, int member) => Enumerable.Range(0, 100_000)
+        .Select(i => $"key-{i}")
+        .Where(key => app.Services.GetRequiredService<PinyonNode>().OwnerOf(key).Name == $"n{member}");
+
+    public async Task StartAsync(Action<PinyonBuilder> add, Action<WebApplication>? map = null)
+    {
+        Member[] members = [.. weights.Select((weight, i) => MemberAt(i, TestKit.Processes.Ports.Next(), weight))];
+        for (int i = 0; i < members.Length; i++)
+        {
+            _all.Add(Build(i, members, Clock, add));
+            map?.Invoke(_all[i]);
+            await _all[i].StartAsync(TestContext.Current.CancellationToken);
+        }
+    }
+
+    public T Service<T>(int number)
+        where T : notnull => this[number].Services.GetRequiredService<T>();
+
+    public Uri UrlOf(int number, string path) => new(this[number].Urls.Single() + path);
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (WebApplication app in _all) await app.DisposeAsync();
+    }
+}

@@ -1,0 +1,21 @@
+using System.Buffers;
+
+namespace Pinyon.AspNetCore.Tests.Distributed;
+
+/// <summary>Values for tests, in one piece or in two.</summary>
+internal sealed class Segments : ReadOnlySequenceSegment<byte>
+{
+    public static byte[] Bytes(int length)
+    {
+        byte[] bytes = new byte[length];
+        new Random(length).NextBytes(bytes);
+        return bytes;
+    }
+
+    public static ReadOnlySequence<byte> InTwo(byte[] bytes)
+    {
+        int half = bytes.Length / 2;
+        var last = new Segments { Memory = bytes.AsMemory(half), RunningIndex = half };
+        return new(new Segments { Memory = bytes.AsMemory(0, half), Next = last }, 0, last, last.Memory.Length);
+    }
+}

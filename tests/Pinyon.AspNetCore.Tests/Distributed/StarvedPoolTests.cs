@@ -1,0 +1,39 @@
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Distributed;
+
+/// <summary>The synchronous methods in a process with two pool threads, on the keys of another process.</summary>
+[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(StarvedPoolTests))]
+public sealed class StarvedPoolTests
+{
+    [Theory]
+    [InlineData(nameof(StarvedProcess.ShortValuesAndAKilledOwner))]
+    [InlineData(nameof(StarvedProcess.LongValueTimesOut))]
+    public Task Callers_OfAPoolThatCannotGrow_End(string scenario) => RunAsync(scenario);
+
+    [Theory]
+    [InlineData(nameof(StarvedProcess.LongValues))]
+    [InlineData(nameof(StarvedProcess.FrozenOwner))]
+    public Task Callers_OfAPoolThatMayGrow_SucceedAndLeaveItsMinimum(string scenario) => RunAsync(scenario);
+
+    [Fact]
+    public Task SpareThreads_MoreThanTheLimit_RaiseTheMinimumNoFurther() =>
+        RunAsync(nameof(StarvedProcess.SpareThreads));
+
+    private static async Task RunAsync(string scenario)
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        string[] command =
+        [
+            typeof(StarvedProcess).Assembly.Location, StarvedProcess.Command,
+            $"{TestKit.Processes.Ports.Next()}", $"{TestKit.Processes.Ports.Next()}",
+        ];
+        await using var owner = RunningProcess.Start("dotnet", command);
+        await owner.LineAsync(StarvedProcess.Ready, token);
+
+        await using var caller = RunningProcess.Start("dotnet", [.. command, scenario, $"{owner.Id}"]);
+
+        (await caller.ExitAsync(token)).ShouldBe(0, caller.Output);
+    }
+}

@@ -1,0 +1,128 @@
+using System.Net;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Distributed;
+
+/// <summary>The programs of two guides as they stand there, and samples/RateLimiter, each as two processes.</summary>
+[Collection(typeof(StarvedPoolTests))]
+public sealed class StoreSamplesTests : IAsyncDisposable
+{
+    public const string Command = "sample";
+
+    private const string ImplicitUsings = """
+        using System; using System.IO; using System.Threading; using System.Threading.Tasks;
+        using Microsoft.AspNetCore.Builder; using Microsoft.AspNetCore.Http;
+        using Microsoft.Extensions.DependencyInjection;
+        """;
+
+    private static readonly MetadataReference[] References =
+    [
+        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
+            .Select(path => MetadataReference.CreateFromFile(path)),
+    ];
+
+    private readonly int[] _ports = [.. Enumerable.Range(0, 4).Select(_ => TestKit.Processes.Ports.Next())];
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("pinyon-sample-");
+    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly List<RunningProcess> _processes = [];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task DistributedCache_WrittenOnOneInstance_IsReadOnTheOther()
+    {
+        await StartAsync(Compile("aspnetcore.md", 0));
+
+        await PostAsync(0, "/notes/1?text=pine");
+
+        (await GetAsync(1, "/notes/1")).ShouldBe("pine");
+        (await _client.GetAsync(UrlOf(1) + "/notes/2", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+    }
+
+    [Fact]
+    public async Task Session_OnBothInstances_CountsOn()
+    {
+        await StartAsync(Compile("aspnetcore.md", 1));
+
+        for (int i = 0; i < 4; i++) (await GetAsync(i, "/visits")).ShouldBe($"{i + 1}");
+    }
+
+    [Theory]
+    [InlineData("aspnetcore.md", 2)]
+    [InlineData("fusioncache.md", 0)]
+    public async Task Prices_MadeByOneInstance_AreServedAndRemovedByTheOther(string page, int number)
+    {
+        await StartAsync(Compile(page, number));
+        string first = await GetAsync(0, "/prices");
+        (await GetAsync(0, "/prices")).ShouldBe(first);
+        (await GetAsync(1, "/prices")).ShouldBe(first);
+
+        await PostAsync(1, "/prices");
+
+        (await GetAsync(1, "/prices")).ShouldNotBe(first);
+    }
+
+    [Fact]
+    public async Task RateLimiter_RequestsAtOnceToBothInstances_ShareOneLimit()
+    {
+        await StartAsync([Path.Combine(AppContext.BaseDirectory, "RateLimiter.dll"), "--Window=01:00:00"]);
+
+        HttpResponseMessage[] all = await Task.WhenAll(
+            Enumerable.Range(0, 40).Select(i => _client.GetAsync(UrlOf(i), Token)));
+
+        ILookup<HttpStatusCode, HttpResponseMessage> answers = all.ToLookup(answer => answer.StatusCode);
+        answers[HttpStatusCode.OK]
+            .Select(answer => int.Parse(answer.Headers.GetValues("RateLimit-Remaining").Single()))
+            .Order().ShouldBe(Enumerable.Range(0, 10));
+        answers[HttpStatusCode.TooManyRequests]
+            .Count(answer => answer.Headers.RetryAfter?.Delta?.TotalHours is > 0.5 and < 1.5).ShouldBe(30);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        foreach (RunningProcess process in _processes)
+        {
+            await process.DisposeAsync();
+            TestContext.Current.TestOutputHelper?.WriteLine(process.Output);
+        }
+
+        _folder.Delete(recursive: true);
+    }
+
+    /// <returns>The command that runs it with the libraries of the tests.</returns>
+    private string[] Compile(string page, int number)
+    {
+        string text = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, page));
+        string program = ImplicitUsings + text.Split("```csharp")[number + 1].Split("```")[0];
+        string path = Path.Combine(_folder.FullName, "sample.dll");
+        CSharpCompilation.Create("sample", [CSharpSyntaxTree.ParseText(program, cancellationToken: Token)], References)
+            .Emit(path, cancellationToken: Token)
+            .Diagnostics.Where(fault => fault.Severity is DiagnosticSeverity.Error).ShouldBeEmpty();
+        return [typeof(StoreSamplesTests).Assembly.Location, Command, path];
+    }
+
+    private async Task StartAsync(string[] command)
+    {
+        for (int i = 0; i < 2; i++)
+        {
+            _processes.Add(RunningProcess.Start("dotnet", [
+                .. command, $"--urls={UrlOf(i)}", $"--contentRoot={_folder}", $"--SharedKeys={_folder}",
+                "--Pinyon:RequestTimeout=00:00:30", $"--Pinyon:Name=n{i}",
+                $"--Pinyon:Members:n0=127.0.0.1:{_ports[0]}", $"--Pinyon:Members:n1=127.0.0.1:{_ports[1]}",
+            ]));
+            await _processes[i].LineAsync("Application started", Token);
+        }
+
+        for (int i = 0; i < 2; i++) await _processes[i].LineAsync($"{_ports[1 - i]} answers", Token);
+    }
+
+    private string UrlOf(int instance) => $"http://127.0.0.1:{_ports[2 + (instance % 2)]}";
+
+    private Task<string> GetAsync(int instance, string path) => _client.GetStringAsync(UrlOf(instance) + path, Token);
+
+    private async Task PostAsync(int instance, string path) =>
+        (await _client.PostAsync(UrlOf(instance) + path, content: null, Token)).EnsureSuccessStatusCode().Dispose();
+}

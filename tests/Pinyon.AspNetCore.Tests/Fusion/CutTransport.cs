@@ -1,0 +1,25 @@
+using Pinyon.Membership;
+using Pinyon.Peering;
+using Pinyon.Peers;
+
+namespace Pinyon.AspNetCore.Tests.Fusion;
+
+/// <summary>The real transport, but the requests that a test names get no answer.</summary>
+internal sealed class CutTransport(PeerTransport real) : IPeerTransport
+{
+    public Func<Member, PeerOperation, bool>? IsCut { get; set; }
+
+    IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer) =>
+        new CutPeer(this, member, ((IPeerTransport)real).Connect(member, observer));
+
+    private sealed class CutPeer(CutTransport transport, Member member, IPeer real) : IPeer
+    {
+        public ValueTask<PeerReply> AskAsync(
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
+            transport.IsCut?.Invoke(member, request.Operation) is true
+                ? ValueTask.FromException<PeerReply>(new PeerException(PeerFailure.TimedOut, "It is cut off."))
+                : real.AskAsync(request, timeout, cancellationToken);
+
+        public void Dispose() => real.Dispose();
+    }
+}

@@ -1,0 +1,267 @@
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Tests.Distributed;
+using Pinyon.FusionCache;
+using Pinyon.Peers;
+using ZiggyCreatures.Caching.Fusion;
+
+namespace Pinyon.AspNetCore.Tests.Fusion;
+
+/// <summary>What FusionCache documents, on three instances. The first one owns nothing.</summary>
+public sealed class FusionCacheTests : IAsyncLifetime
+{
+    private readonly Instances _instances = new(0, 1, 1);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private IFusionCache[] All => Named(FusionCacheOptions.DefaultCacheName);
+
+    private CutTransport FirstTransport => (CutTransport)_instances.Service<IPeerTransport>(0);
+
+    [Theory]
+    [InlineData(false, 999)]
+    [InlineData(true, 9)]
+    public async Task Stampede_OnAllInstances_CallsOneFactory(bool blocks, int callers)
+    {
+        int calls = 0;
+        var allMissed = Task.WhenAll(All.Select(MissAsync));
+
+        int[] values = await Task.WhenAll(Enumerable.Range(0, callers).Select(i => blocks
+            ? Task.Factory.StartNew(
+                () => All[i % 3].GetOrSet("key", _ => LoadAsync().GetAwaiter().GetResult(), token: Token),
+                Token,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default)
+            : All[i % 3].GetOrSetAsync("key", _ => LoadAsync(), token: Token).AsTask()));
+
+        calls.ShouldBe(1);
+        values.ShouldAllBe(value => value == 1);
+
+        async Task<int> LoadAsync()
+        {
+            await allMissed;
+            return Interlocked.Increment(ref calls);
+        }
+    }
+
+    [Fact]
+    public async Task Factory_ThatThrows_LeavesTheLockToAnotherInstance()
+    {
+        await Should.ThrowAsync<TimeoutException>(FailAsync(All[0]));
+
+        (await All[1].GetOrSetAsync("key", _ => Task.FromResult(2), token: Token)).ShouldBe(2);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task SetAndRemove_OnOneInstance_ChangeTheMemoryOfAll(bool blocks)
+    {
+        await FillAsync("key");
+
+        if (blocks) All[1].Set("key", 2, token: Token);
+        else await All[1].SetAsync("key", 2, token: Token);
+        (await ReadAsync("key")).ShouldBe([2, 2, 2]);
+
+        if (blocks) All[2].Remove("key", token: Token);
+        else await All[2].RemoveAsync("key", token: Token);
+        (await ReadAsync("key")).ShouldBe([0, 0, 0]);
+        await Should.ThrowAsync<TimeoutException>(FailAsync(All[0]));
+    }
+
+    [Fact]
+    public async Task Remove_WithTheBackplaneInTheBackground_ReachesAll()
+    {
+        await FillAsync("key");
+        Task published = PublishedAsync(All[1]);
+
+        await All[1].RemoveAsync("key", new FusionCacheEntryOptions(), Token);
+        await published;
+
+        (await ReadAsync("key")).ShouldBe([0, 0, 0]);
+    }
+
+    [Fact]
+    public async Task Expire_OnOneInstance_LeavesAllOnlyAFailSafeValue()
+    {
+        await FillAsync("key");
+
+        await All[1].ExpireAsync("key", token: Token);
+
+        (await ReadAsync("key")).ShouldBe([0, 0, 0]);
+        foreach (IFusionCache cache in All) (await FailAsync(cache)).ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task FailSafe_OnAnInstanceThatNeverHadTheValue_TakesItFromTheCluster()
+    {
+        await All[1].SetAsync("key", 1, options => options.SetDuration(TimeSpan.FromTicks(1)), token: Token);
+
+        (await All[2].TryGetAsync<int>("key", token: Token)).HasValue.ShouldBeFalse();
+        (await FailAsync(All[0])).ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task RemoveByTag_OnOneInstance_RemovesItsEntriesOnAll()
+    {
+        await FillAsync("pine", "trees", "green");
+        await FillAsync("jay", "birds");
+
+        await All[1].RemoveByTagAsync("trees", token: Token);
+
+        (await ReadAsync("pine")).ShouldBe([0, 0, 0]);
+        (await ReadAsync("jay")).ShouldBe([1, 1, 1]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Clear_OnOneInstance_EmptiesAll(bool allowFailSafe)
+    {
+        await FillAsync("key");
+
+        await All[1].ClearAsync(allowFailSafe, token: Token);
+
+        (await ReadAsync("key")).ShouldBe([0, 0, 0]);
+        if (allowFailSafe) (await FailAsync(All[2])).ShouldBe(1);
+        else await Should.ThrowAsync<TimeoutException>(FailAsync(All[2]));
+    }
+
+    [Fact]
+    public async Task NamedCaches_WithTheSameKey_ShareNeitherEntriesNorLocksNorClears()
+    {
+        IFusionCache[] other = Named("other");
+
+        await All[0].GetOrSetAsync(
+            "key", async token => await other[1].GetOrSetAsync("key", 5, token: token) + 1, token: Token);
+        (await ReadAsync("key", other)).ShouldBe([5, 5, 5]);
+        await other[2].ClearAsync(allowFailSafe: false, token: Token);
+
+        (await ReadAsync("key", other)).ShouldBe([0, 0, 0]);
+        (await ReadAsync("key")).ShouldBe([6, 6, 6]);
+    }
+
+    [Fact]
+    public async Task AutoRecovery_OfAnInstanceThatWasCutOff_WritesAndNotifies()
+    {
+        await FillAsync("key");
+        FirstTransport.IsCut = (_, _) => true;
+        Task published = PublishedAsync(All[0]);
+        await All[0].SetAsync("key", 2, token: Token);
+        (await ReadAsync("key")).ShouldBe([2, 1, 1]);
+
+        FirstTransport.IsCut = null;
+        await published;
+
+        (await ReadAsync("key")).ShouldBe([2, 2, 2]);
+    }
+
+    [Fact]
+    public async Task AutoRecovery_OfARemovalThatOneInstanceMissed_NotifiesAgain()
+    {
+        await FillAsync("key");
+        FirstTransport.IsCut = (to, operation) => (to.Name, operation) is ("n2", PeerOperation.Publish);
+        Task published = PublishedAsync(All[0]);
+        await All[0].RemoveAsync("key", token: Token);
+        (await ReadAsync("key")).ShouldBe([0, 0, 1]);
+
+        FirstTransport.IsCut = null;
+        await published;
+
+        (await ReadAsync("key")).ShouldBe([0, 0, 0]);
+    }
+
+    [Fact]
+    public async Task Set_ThatOneInstanceMissed_IsRepeatedByTheBackplane()
+    {
+        await FillAsync("key");
+        FirstTransport.IsCut = (to, operation) => (to.Name, operation) is ("n2", PeerOperation.Publish);
+        await All[0].SetAsync("key", 2, token: Token);
+        (await ReadAsync("key")).ShouldBe([2, 2, 1]);
+        Task updated = FirstAsync(raised => All[2].Events.Memory.Set += (_, _) => raised());
+
+        FirstTransport.IsCut = null;
+        _instances.Clock.Advance(TimeSpan.FromSeconds(1));
+        await updated;
+
+        (await ReadAsync("key")).ShouldBe([2, 2, 2]);
+    }
+
+    [Fact]
+    public async Task Instance_ThatIsGone_TakesNeitherEntriesNorRemovedTagsAlong()
+    {
+        string[] keys = [.. Enumerable.Range(0, 20).Select(i => $"key-{i}")];
+        foreach (string key in keys) await Named("other", 2).SetAsync(key, 1, tags: [key], token: Token);
+        foreach (string key in keys[10..]) await Named("other", 2).RemoveByTagAsync(key, token: Token);
+
+        await _instances[2].DisposeAsync();
+
+        IFusionCache late = Named("other", 0);   // it has heard nothing on the backplane
+        foreach (string key in keys[..10]) (await ReadAsync(key, [late])).ShouldBe([1]);
+        foreach (string key in keys[10..]) (await ReadAsync(key, [late])).ShouldBe([0]);
+        await late.RemoveAsync(keys[0], options => options.ReThrowBackplaneExceptions = true, Token);
+    }
+
+    [Fact]
+    public async Task Cache_WithoutItsBackplane_HearsNothingMore()
+    {
+        await FillAsync("key");
+        All[2].RemoveBackplane();
+
+        await All[0].RemoveAsync("key", options => options.ReThrowBackplaneExceptions = true, Token);
+
+        (await ReadAsync("key")).ShouldBe([0, 0, 1]);
+    }
+
+    public ValueTask InitializeAsync() => new(_instances.StartAsync(node =>
+    {
+        node.Services.AddSingleton<IPeerTransport, CutTransport>();
+        node.Services.AddFusionCache().WithPinyon().WithSystemTextJsonSerializer().WithOptions(Configure);
+        node.Services.AddFusionCache("other").WithOptions(Configure).WithSystemTextJsonSerializer().WithPinyon();
+    }));
+
+    public ValueTask DisposeAsync() => _instances.DisposeAsync();
+
+    private static void Configure(FusionCacheOptions options)
+    {
+        options.AutoRecoveryDelay = TimeSpan.FromMilliseconds(50);
+        options.EnableSyncEventHandlersExecution = true;
+        options.DefaultEntryOptions.SetDuration(TimeSpan.FromHours(1)).SetFailSafe(true);
+        options.DefaultEntryOptions.AllowBackgroundBackplaneOperations = false;
+        options.TagsDefaultEntryOptions.AllowBackgroundBackplaneOperations = false;
+    }
+
+    private static Task<int> FailAsync(IFusionCache cache) =>
+        cache.GetOrSetAsync("key", _ => Task.FromException<int>(new TimeoutException()), token: Token).AsTask();
+
+    private static Task MissAsync(IFusionCache cache) =>
+        FirstAsync(raised => cache.Events.Distributed.Miss += (_, _) => raised());
+
+    private static Task PublishedAsync(IFusionCache cache) =>
+        FirstAsync(raised => cache.Events.Backplane.MessagePublished += (_, _) => raised());
+
+    private static Task FirstAsync(Action<Action> subscribe)
+    {
+        var raised = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        subscribe(() => raised.TrySetResult());
+        return raised.Task.WaitAsync(TimeSpan.FromMinutes(1), Token);
+    }
+
+    private IFusionCache[] Named(string name) => [.. Enumerable.Range(0, 3).Select(i => Named(name, i))];
+
+    private IFusionCache Named(string name, int instance) =>
+        _instances.Service<IFusionCacheProvider>(instance).GetCache(name);
+
+    /// <summary>Puts the value 1 into the memory of all instances.</summary>
+    private async Task FillAsync(string key, params string[] tags)
+    {
+        await All[0].SetAsync(key, 1, tags: tags, token: Token);
+        (await ReadAsync(key)).ShouldBe([1, 1, 1]);
+    }
+
+    private async Task<List<int>> ReadAsync(string key, IFusionCache[]? caches = null)
+    {
+        List<int> values = [];
+        foreach (IFusionCache cache in caches ?? All) values.Add(await cache.GetOrDefaultAsync<int>(key, token: Token));
+        return values;
+    }
+}

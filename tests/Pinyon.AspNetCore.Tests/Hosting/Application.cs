@@ -1,0 +1,64 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>A host with a node, and what it logs.</summary>
+internal sealed class Application : ILogger, ILoggerProvider
+{
+    private readonly IHost _host;
+
+    /// <param name="add">Adds to the node.</param>
+    /// <param name="settings">The configuration, as <c>KEY=VALUE</c>.</param>
+    public Application(Action<PinyonBuilder>? add, params string[] settings)
+    {
+        var configuration = new ConfigurationManager();
+        configuration.AddCommandLine(settings);
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { Configuration = configuration });
+        builder.Logging.AddProvider(this);
+        PinyonBuilder pinyon = builder.AddPinyon(options => options.MemoryBytes = 16 << 20);
+        add?.Invoke(pinyon);
+        _host = builder.Build();
+    }
+
+    public ConcurrentQueue<string> Log { get; } = [];
+
+    public IServiceProvider Services => _host.Services;
+
+    public PinyonNode Node => Services.GetRequiredService<PinyonNode>();
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    /// <summary>Starts them at once, waits until each knows all, and reads at all what the first one writes.</summary>
+    public static async Task ShouldFormAClusterAsync(params Application[] all)
+    {
+        await Task.WhenAll(all.Select(each => Task.Run(each.StartAsync, Token)));
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        while (all.Any(each => each.Node.Members.Length < all.Length || !each.IsSettled))
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
+        }
+
+        await all[0].Node.Group("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
+        foreach (Application each in all) (await each.Node.Group("default").GetAsync("pine", Token)).ShouldNotBeNull();
+    }
+
+    private bool IsSettled => Node.Statistics is { LinksDown: 0, Handoff: { SlotsLeaving: 0, SlotsAwaited: 0 } };
+
+    public Task StartAsync() => _host.StartAsync(Token);
+
+    public void Dispose() => _host.Dispose();
+
+    ILogger ILoggerProvider.CreateLogger(string categoryName) => this;
+
+    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
+    bool ILogger.IsEnabled(LogLevel logLevel) => true;
+
+    void ILogger.Log<TState>(
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+        Func<TState, Exception?, string> formatter) => Log.Enqueue($"{logLevel}: {formatter(state, exception)}");
+}

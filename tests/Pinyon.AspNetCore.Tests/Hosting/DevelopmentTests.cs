@@ -1,0 +1,93 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hosting;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>What a node does if nothing says where its members are.</summary>
+public sealed class DevelopmentTests : IDisposable
+{
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-app-");
+
+    [Fact]
+    public async Task Instances_OfOneApplicationStartedAtOnce_FormAClusterOnLoopback()
+    {
+        using Application a = Developed(), b = Developed(), c = Developed();
+
+        await Application.ShouldFormAClusterAsync(a, b, c);
+
+        a.Services.GetRequiredService<PeerPort>().Server!.EndPoint.Address.ShouldBe(IPAddress.Loopback);
+    }
+
+    [Fact]
+    public async Task Instance_OfAnotherApplication_StaysApart()
+    {
+        using Application shop = Developed(), blog = Developed($"contentRoot={_root.CreateSubdirectory("blog")}");
+
+        await shop.StartAsync();
+        await blog.StartAsync();
+
+        blog.Log.ShouldContain(line => line.EndsWith("Other instances on this machine: 0."));
+        blog.Node.Members.ShouldHaveSingleItem();
+    }
+
+    [Fact]
+    public async Task Applications_ThatNameOneLocalCluster_FormItInAnyEnvironment()
+    {
+        string[] settings = ["Pinyon:JoinLocal=true", $"Pinyon:Cluster={_root.Name}"];
+        using Application shop = new(null, settings), blog = new(null, [.. settings, "applicationName=Blog"]);
+
+        await Application.ShouldFormAClusterAsync(shop, blog);
+    }
+
+    [Theory]
+    [InlineData(true, "hybird", true)]
+    [InlineData(true, "hybrid", false)]
+    [InlineData(false, "users", false)]
+    public async Task Group_OnlyInTheConfiguration_IsLoggedIfCodeAddsOthers(bool adds, string group, bool warns)
+    {
+        using var app = new Application(
+            adds ? pinyon => pinyon.AddHybridCache() : null, $"Pinyon:Groups:{group}:Replicas=1");
+
+        await app.StartAsync();
+
+        app.Log.Any(line => line.Contains($"Only the configuration names the group '{group}'")).ShouldBe(warns);
+    }
+
+    [Theory]
+    [InlineData(true, "environment=Production")]
+    [InlineData(true, "environment=Staging")]
+    [InlineData(false, "environment=Production", "Pinyon:JoinLocal=false")]
+    [InlineData(false, "Pinyon:JoinLocal=false")]
+    [InlineData(false, "applicationName=HostedByATest")]
+    public async Task Node_ThatIsNotBeingDeveloped_OpensNoPort(bool warns, params string[] settings)
+    {
+        using Application app = Developed(settings);
+
+        await app.StartAsync();
+
+        app.Services.GetRequiredService<PeerPort>().Server.ShouldBeNull();
+        app.Log.Any(line => line.Contains($"Warning: {app.Node.Self.Name} is alone")).ShouldBe(warns);
+    }
+
+    [Fact]
+    public void Enter_FileOfAKilledInstance_IsDeletedAndNotJoined()
+    {
+        using TcpListener living = new(IPAddress.Loopback, 0);
+        living.Start();
+        int port = ((IPEndPoint)living.LocalEndpoint).Port;
+        using var first = new LocalInstances(_root.FullName, "shop", port);
+        first.Enter();
+        new LocalInstances(_root.FullName, "shop", port: 0).Enter();   // a port that can always be bound
+
+        using (var next = new LocalInstances(_root.FullName, "shop", port: 1)) next.Enter().ShouldBe([port]);
+
+        _root.GetFiles().ShouldHaveSingleItem().Extension.ShouldBe($".{port}");
+    }
+
+    public void Dispose() => _root.Delete(recursive: true);
+
+    private Application Developed(params string[] settings) =>
+        new(null, ["environment=Development", $"contentRoot={_root}", .. settings]);
+}

@@ -1,0 +1,101 @@
+using System.Net;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Membership;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>Members by one line of code or of configuration.</summary>
+public sealed class UseMembersTests
+{
+    private readonly string[] _at = [$"127.0.0.1:{Ports.Next()}", $"127.0.0.1:{Ports.Next()}"];
+
+    [Fact]
+    public async Task UseStatic_OnBothMembers_FormsACluster()
+    {
+        string[] list = [$"a={_at[0]}", $"b={_at[1]}"];
+        using Application a = new(pinyon => pinyon.UseStatic(list), "Pinyon:Name=a");
+        using Application b = new(pinyon => pinyon.UseStatic(list), "Pinyon:Name=b");
+
+        await Application.ShouldFormAClusterAsync(a, b);
+    }
+
+    [Fact]
+    public async Task UseGossip_InCodeAndAsOneVariable_FormsACluster()
+    {
+        using Application a = At(0, pinyon => pinyon.UseGossip(_at));
+        using Application b = At(1, null, $"Pinyon:Join={_at[0]}, {_at[1]}");
+
+        await Application.ShouldFormAClusterAsync(a, b);
+    }
+
+    [Fact]
+    public async Task UseDns_InCodeAndInConfiguration_FormsACluster()
+    {
+        using Application a = At(0, pinyon => pinyon.UseDns(_at[1]));
+        using Application b = At(1, null, $"Pinyon:Dns={_at[0]}");
+
+        await Application.ShouldFormAClusterAsync(a, b);
+    }
+
+    [Theory]
+    [InlineData("shop:7000", "10.0.0.7:7000", "127.0.0.1", "fe80::1", "10.0.0.7")]
+    [InlineData("shop:7000", null, "10.0.0.7", "172.17.0.1")]
+    [InlineData("localhost:7000", "127.0.0.1:7000", "10.0.0.7")]
+    public void Address_ThatIsNotGiven_IsTheOnlyOneOfTheMachine(string name, string? own, params string[] machine)
+    {
+        HostPort.TryParse(name, out HostPort dns).ShouldBeTrue();
+        var options = new PinyonOptions
+        {
+            Dns = dns,
+            InsecurePeers = true,
+            MachineAddresses = () => machine.Select(IPAddress.Parse),
+        };
+
+        (PinyonOptionsValidator.FaultsOf(options).Count == 0 ? $"{OwnAddress.Of(options)}" : null).ShouldBe(own);
+    }
+
+    [Fact]
+    public async Task Start_FaultsOfCodeAndConfigurationInTwoCaches_AreOneMessage()
+    {
+        using var app = new Application(
+            pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").UseCluster()
+                .Services.AddPinyon("far", _ => { }).UseDns("shop"),
+            "Pinyon:Dns=shop:1", "Pinyon:Advertise=10.0.0.2:1", "Pinyon:Etcd:Endpoints=http://etcd:2379");
+
+        var fault = await Should.ThrowAsync<OptionsValidationException>(app.StartAsync);
+
+        fault.Failures.ShouldBe(
+        [
+            "UseGossip: 'nowhere' is not an address of the form HOST:PORT.",
+            "UseStatic: 'a' is not a member of the form NAME=HOST:PORT.",
+            "UseCluster needs at least one address.",
+            "Pinyon:Etcd needs the package Pinyon.Etcd, and a call of UseEtcd().",
+            "Weight must be 1 unless members find each other by gossip or etcd: the others would not learn it.",
+            "Join and Dns each say who the members are; give one.",
+            "Members on other machines need a port of this node, where non-members could read and write all "
+                + "entries; give all members PeerSecretFile, or allow it with InsecurePeers.",
+            "Node 'far': UseDns: 'shop' is not an address of the form HOST:PORT.",
+        ]);
+    }
+
+    [Fact]
+    public void Caches_WithKeys_ReadTheirOwnSections()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddCommandLine(["Pinyon:Name=one", "Pinyon:Caches:far:Name=two"]);
+        builder.AddPinyon();
+        builder.AddPinyon("far");
+        using IHost host = builder.Build();
+
+        host.Services.GetRequiredService<PinyonNode>().Self.Name.ShouldBe("one");
+        host.Services.GetRequiredKeyedService<PinyonNode>("far").Self.Name.ShouldBe("two");
+    }
+
+    private Application At(int place, Action<PinyonBuilder>? add, params string[] settings) =>
+        new(add, [$"Pinyon:Name=node{place}", $"Pinyon:PeerEndPoint={_at[place]}", .. settings]);
+}

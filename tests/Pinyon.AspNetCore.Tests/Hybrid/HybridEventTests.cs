@@ -1,0 +1,107 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hybrid;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>P8 for HybridCache, and its options.</summary>
+public sealed class HybridEventTests
+{
+    [Fact]
+    public void Metrics_CountEventsByKindAndTag_AndTheFirstLevelUntilItHasExpired() => Trio.Run(
+        async trio =>
+        {
+            Dictionary<string, long> seen = [];
+            using var listener = new MeterListener();
+            IMeterFactory factory = trio.Nodes[1].Get<IMeterFactory>();
+            listener.InstrumentPublished = (instrument, _) =>
+            {
+                if (instrument.Meter.Scope == factory) listener.EnableMeasurementEvents(instrument);
+            };
+            listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) =>
+                seen[string.Join(' ', [instrument.Name, .. tags.ToArray().Select(tag => tag.Value)])] = value);
+            listener.Start();
+
+            for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
+            listener.RecordObservableInstruments();
+
+            seen["pinyon.hybrid.events hybrid local_hit"].ShouldBe(3);
+            GroupStatistics group = trio.Nodes[1].Group("hybrid").Statistics;
+            (group.Gets, group.Hits, group.LocalLoads).ShouldBe((5, 3, 1));
+            seen["pinyon.hybrid.tag.events hybrid miss tree"].ShouldBe(1);
+            seen["pinyon.hybrid.local.entries hybrid"].ShouldBe(1);
+            await trio.PassAsync(311);
+            listener.RecordObservableInstruments();
+            seen["pinyon.hybrid.local.usage hybrid"].ShouldBe(0);
+        },
+        options => options.ReportTagMetrics = true);
+
+    [Fact]
+    public void Failures_AreLoggedAtTheirLevelAndSeldom_AlsoThoseOfAHandler()
+    {
+        using var log = new Lines();
+        Trio.Run(
+            async trio =>
+            {
+                for (int i = 0; i < 100; i++) await trio.A.SetAsync("a\nlong key", i);
+            },
+            options =>
+            {
+                options.MaximumKeyLength = 3;
+                options.LogLevels[HybridEventKind.InvalidKey] = LogLevel.Error;
+                options.OnEvent = _ => throw new FormatException();
+            },
+            pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
+
+        log.Where(line => line.Contains("with the key")).Select(line => line.Split('.')[0]).ShouldBe(
+            ["Error InvalidKey with the key 'a?long key'", "Warning HandlerFailed with the key 'a?long key'"]);
+    }
+
+    [Fact]
+    public void Options_ThatAreWrong_AreAllNamed()
+    {
+        Assert.ThrowsAny<OptionsValidationException>(() => Trio.Run(
+                trio => trio.GetAsync(trio.A, "value"),
+                options => options.MaximumFactoryTime = Timeout.InfiniteTimeSpan,
+                pinyon => pinyon.Bind(new ConfigurationBuilder()
+                    .AddCommandLine(["Groups:hybrid:MaximumKeyLength=0", "Groups:hybrid:Replicas=9"]).Build())))
+            .Failures.Select(fault => fault.Split(" must")[0].Split(' ')[^1])
+            .ShouldBe(["Replicas", "MaximumKeyLength", "MaximumFactoryTime"]);
+        Assert.Throws<ArgumentOutOfRangeException>(
+            "EagerRefreshThreshold", () => new PinyonEntryOptions { EagerRefreshThreshold = double.NaN });
+    }
+
+    [Fact]
+    public void Times_AsLongAsTheyCanBe_Work() => Trio.Run(trio => trio.WarmAsync("value", new PinyonEntryOptions
+    {
+        Expiration = TimeSpan.MaxValue,
+        LocalCacheExpiration = TimeSpan.MaxValue,
+        JitterMaxDuration = TimeSpan.MaxValue,
+        FailSafeMaxDuration = TimeSpan.MaxValue,
+        FactoryHardTimeout = Timeout.InfiniteTimeSpan,
+        EagerRefreshThreshold = 0.5,
+        Flags = HybridCacheEntryFlags.DisableCompression,
+    }));
+
+    private sealed class Lines : List<string>, ILoggerProvider, ILogger
+    {
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable BeginScope<TState>(TState state)
+            where TState : notnull => this;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<T>(
+            LogLevel logLevel, EventId eventId, T state, Exception? exception, Func<T, Exception?, string> formatter) =>
+            Add($"{logLevel} {state}");
+
+        public void Dispose()
+        {
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Typed;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>The samples of docs/guide/hybridcache.md. The first one is a whole program, and runs as that.</summary>
+public sealed class HybridPageTests
+{
+    [Fact]
+    public async Task Samples_InAHost_Work()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = "Production" });
+        builder.AddPinyon()
+            .AddHybridCache(options =>
+            {
+                options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromMinutes(10) };
+                options.EntryOptionsByPrefix["user:"] =
+                    new() { Expiration = TimeSpan.FromMinutes(1), SchemaVersion = 2 };
+                options.LogLevels[HybridEventKind.FactoryFailed] = LogLevel.Error;
+            })
+            .AddKeyedHybridCache("pages", options => options.MaximumPayloadBytes = 8 << 20)
+            .AddGroup("hybrid", group => group with { Replicas = 1 });
+        builder.AddPinyon().AddTypedGroup<User, UserLoader>("users");
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        HybridCache hybrid = host.Services.GetRequiredService<HybridCache>();
+
+        var resilient = new PinyonEntryOptions
+        {
+            IsFailSafeEnabled = true,
+            FactorySoftTimeout = TimeSpan.FromMilliseconds(100),
+            EagerRefreshThreshold = 0.8,
+        };
+        string page = await hybrid.GetOrCreateAsync("page", async (context, token) =>
+        {
+            (string? body, context.ETag) = await DownloadAsync(ifNoneMatch: context.ETag, token);
+            context.Expiration = TimeSpan.FromMinutes(1);
+            return body ?? context.NotModified<string>();
+        }, resilient);
+
+        await hybrid.ExpireAsync("page");
+        (bool found, string? value) = await hybrid.TryGetAsync<string>("page");
+
+        static Task<(string?, string)> DownloadAsync(string? ifNoneMatch, CancellationToken token) =>
+            Task.Run(() => (ifNoneMatch is "v1" ? null : "body", "v1"), token);   // ask the origin
+
+        (page, found, value).ShouldBe(("body", false, null));
+        (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
+    }
+
+    [Fact]
+    public void Page_EveryOtherSample_IsInThisFile()
+    {
+        string[] samples = [.. Read("hybridcache").Split("```csharp").Skip(2).Select(part => part.Split("```")[0])];
+
+        samples.ShouldNotBeEmpty();
+        foreach (string sample in samples) Bare(Read(nameof(HybridPageTests))).ShouldContain(Bare(sample));
+    }
+
+    internal static string Read(string name) => File.ReadAllText(Path.Combine(AppContext.BaseDirectory, $"{name}.txt"));
+
+    private static string Bare(string code) => string.Concat(code.Replace("private ", "public ").Split());
+
+    private sealed record User(string Name);
+
+    private sealed class UserLoader : ITypedLoader<User>
+    {
+        public ValueTask<User?> LoadAsync(string key, CancellationToken cancellationToken) => new(new User(key));
+    }
+}

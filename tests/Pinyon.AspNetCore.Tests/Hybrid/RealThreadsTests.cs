@@ -1,0 +1,86 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Tests.Distributed;
+using Pinyon.Versions;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>HybridCache over sockets, with callers on many threads.</summary>
+public sealed class RealThreadsTests
+{
+    [Fact]
+    public async Task Load_BegunOnAContextThatNeverRunsAgain_ServesOtherCallers()
+    {
+        await using var app = Instances.Build(
+            0, [Instances.MemberAt(0, 1)], TimeProvider.System, pinyon => pinyon.AddHybridCache());
+        HybridCache cache = app.Services.GetRequiredService<HybridCache>();
+        await Task.Run(() =>
+        {
+            SynchronizationContext.SetSynchronizationContext(new StuckContext());
+            _ = cache.GetOrCreateAsync(Trio.Key, _ => new ValueTask<string>("first")).AsTask();
+        });
+
+        var patient = new PinyonEntryOptions { FactoryHardTimeout = TimeSpan.FromSeconds(30) };
+        (await cache.GetOrCreateAsync(Trio.Key, _ => new ValueTask<string>("second"), patient)).ShouldBe("first");
+    }
+
+    [Fact]
+    public async Task Time_OfAHit_IsNeverBeforeTheExactOne()
+    {
+        var exact = new MonotonicTime(TimeProvider.System);
+        var coarse = new CoarseTime(exact, TimeProvider.System);
+
+        await exact.UntilAsync(500, CancellationToken.None);
+
+        coarse.Latest.ShouldBeInRange(500, exact.Now + 60_000);
+    }
+
+    [Theory]
+    [InlineData(10, 300)]
+    [InlineData(300_000, 10)]
+    public async Task Reads_WhileTheOriginChangesAndIsInvalidated_AreNeverStale(int length, int changes)
+    {
+        await using var apps = new Instances(1, 1, 0);
+        (int origin, int acknowledged, int hits) = (0, 0, 0);
+        await apps.StartAsync(pinyon => pinyon.AddHybridCache(options => options.OnEvent = happened =>
+            Interlocked.Add(ref hits, happened.Kind is HybridEventKind.LocalHit ? 1 : 0)));
+
+        var writer = Task.Run(async () =>
+        {
+            for (int i = 1; i <= changes; i++)
+            {
+                Volatile.Write(ref origin, i);
+                await Trio.EndAsync(apps.Service<HybridCache>(i), i % 4 == 0 ? "tag" : "remove");
+                Volatile.Write(ref acknowledged, i);
+                await ReadAsync(i);
+                (await apps.Service<HybridCache>(i + 1).TryGetAsync<string>(Trio.Key)).Found.ShouldBeTrue();
+            }
+        });
+
+        await Task.WhenAll(Enumerable.Range(0, 6).Select(ReadOnAsync).Append(writer));
+        for (int i = 0; i < 6; i++) await ReadAsync(i);
+        hits.ShouldBePositive();
+
+        async Task ReadOnAsync(int instance)
+        {
+            while (!writer.IsCompleted) await Task.Run(() => ReadAsync(instance));
+        }
+
+        async Task ReadAsync(int instance)
+        {
+            int least = Volatile.Read(ref acknowledged);
+            string value = await apps.Service<HybridCache>(instance).GetOrCreateAsync(
+                Trio.Key, _ => new ValueTask<string>($"{Volatile.Read(ref origin)}".PadRight(length)), tags: ["tree"]);
+            int.Parse(value.AsSpan(0, 10)).ShouldBeGreaterThanOrEqualTo(least);
+        }
+    }
+
+    private sealed class StuckContext : SynchronizationContext
+    {
+        public override void Post(SendOrPostCallback d, object? state)
+        {
+        }
+    }
+}

@@ -1,0 +1,121 @@
+using System.ComponentModel;
+using Microsoft.Extensions.Caching.Hybrid;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>What two instances of any HybridCache can be asked to do. Each scenario says how it ended.</summary>
+internal sealed class Scenarios(HybridCache one, HybridCache other)
+{
+    private const string Key = "pine";
+
+    private static readonly string[] Tags = ["tree"];
+
+    private int _loads;
+
+    public static Dictionary<string, Func<Scenarios, Task<string>>> All { get; } = new()
+    {
+        ["Two gets"] = it => it.TwiceAsync(Key, "value"),
+        ["Two gets of null"] = it => it.TwiceAsync<string?>(Key, null),
+        ["Two gets with a key of 1,025 characters"] = it => it.TwiceAsync(new string('k', 1025), "value"),
+        ["Two gets with a line break in the key"] = it => it.TwiceAsync("a\nb", "value"),
+        ["Two gets of a text of 2 MB"] = it => it.TwiceAsync(Key, new string('v', 2 << 20)),
+        ["Two gets of what JSON cannot write"] = it => it.TwiceAsync(Key, new Action(() => { })),
+        ["Two gets without the second level"] = it =>
+            it.TwiceAsync(Key, "value", HybridCacheEntryFlags.DisableDistributedCache),
+        ["Two gets that write no level"] = it => it.TwiceAsync(
+            Key,
+            "value",
+            HybridCacheEntryFlags.DisableLocalCacheWrite | HybridCacheEntryFlags.DisableDistributedCacheWrite),
+        ["Two gets without underlying data"] = it =>
+            it.TwiceAsync(Key, "value", HybridCacheEntryFlags.DisableUnderlyingData),
+        ["A set, and a get that skips the first level"] = it =>
+            it.SetAndGetAsync(default, HybridCacheEntryFlags.DisableLocalCacheRead),
+        ["A set, and a get that skips the second level"] = it =>
+            it.SetAndGetAsync(default, HybridCacheEntryFlags.DisableDistributedCacheRead),
+        ["A set of the first level, and a get of the second"] = it => it.SetAndGetAsync(
+            HybridCacheEntryFlags.DisableDistributedCacheWrite, HybridCacheEntryFlags.DisableLocalCacheRead),
+        ["A set of the second level, and a get of the first"] = it => it.SetAndGetAsync(
+            HybridCacheEntryFlags.DisableLocalCacheWrite, HybridCacheEntryFlags.DisableDistributedCacheRead),
+        ["Two hits of an immutable type"] = it => it.InstancesAsync(new Fixed(1)),
+        ["Two hits of a list"] = it => it.InstancesAsync(new List<int> { 1 }),
+        ["A factory that throws"] = it => it.ThrowAsync(),
+        ["A get with a cancelled token"] = it => it.CancelledAsync(),
+        ["A get after a removal"] = it => it.AfterAsync(isRemote: false, cache => cache.RemoveAsync(Key)),
+        ["A get after a removal during the load"] = it => it.OvertakenAsync(),
+        ["A get after another instance's set"] = it => it.AfterAsync(true, cache => cache.SetAsync(Key, "fresh")),
+        ["A get after another instance's removal"] = it => it.AfterAsync(true, cache => cache.RemoveAsync(Key)),
+        ["The same by tag"] = it => it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("tree")),
+        ["The same by the tag *"] = it => it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("*")),
+        ["100 misses at once on two instances"] = it => it.StampedeAsync(),
+    };
+
+    /// <summary>Completes when all callers of a stampede wait or load; it gets the number of loads so far.</summary>
+    public required Func<Func<int>, Task> WhenAllWait { get; init; }
+
+    private string Loads => _loads == 1 ? "1 load" : $"{_loads} loads";
+
+    private Task<T> GetAsync<T>(HybridCache cache, string key, T value, HybridCacheEntryFlags? flags = null) =>
+        cache.GetOrCreateAsync(key, _ => new ValueTask<T>(Load(value)), new() { Flags = flags }, Tags).AsTask();
+
+    private T Load<T>(T value)
+    {
+        Interlocked.Increment(ref _loads);
+        return value;
+    }
+
+    private async Task<string> TwiceAsync<T>(string key, T value, HybridCacheEntryFlags? flags = null)
+    {
+        for (int i = 0; i < 2; i++) await GetAsync(one, key, value, flags);
+        return Loads;
+    }
+
+    private async Task<string> SetAndGetAsync(HybridCacheEntryFlags ofSet, HybridCacheEntryFlags ofGet)
+    {
+        await one.SetAsync(Key, "hit", new() { Flags = ofSet });
+        return await GetAsync(one, Key, "miss", ofGet);
+    }
+
+    private async Task<string> InstancesAsync<T>(T value)
+    {
+        await one.SetAsync(Key, value);
+        bool isSame = ReferenceEquals(await GetAsync(one, Key, value), await GetAsync(one, Key, value));
+        return isSame ? "one object" : "two objects";
+    }
+
+    private Task<string> ThrowAsync() => one.GetOrCreateAsync<string>(Key, _ => throw new IOException()).AsTask();
+
+    private async Task<string> CancelledAsync() => await one.GetOrCreateAsync(
+        Key, _ => new ValueTask<string>("loads"), cancellationToken: new CancellationToken(canceled: true));
+
+    private async Task<string> AfterAsync(bool isRemote, Func<HybridCache, ValueTask> write)
+    {
+        await one.SetAsync(Key, "stale", tags: Tags);
+        for (int i = 0; i < 3; i++) (await GetAsync(one, Key, "lost")).ShouldBe("stale");
+        await write(isRemote ? other : one);
+        return await GetAsync(one, Key, "fresh");
+    }
+
+    private async Task<string> OvertakenAsync()
+    {
+        await one.GetOrCreateAsync(Key, async token =>
+        {
+            await one.RemoveAsync(Key, token);
+            return "stale";
+        });
+        return await GetAsync(one, Key, "fresh");
+    }
+
+    private async Task<string> StampedeAsync()
+    {
+        var origin = new TaskCompletionSource<string>();
+        Task all = Task.WhenAll(Enumerable.Range(0, 100).Select(i =>
+            (i % 2 == 0 ? one : other).GetOrCreateAsync(Key, _ => new ValueTask<string>(Load(origin.Task))).AsTask()));
+        await WhenAllWait(() => Volatile.Read(ref _loads));
+        origin.SetResult("value");
+        await all;
+        return Loads;
+    }
+
+    [ImmutableObject(true)]
+    private sealed record Fixed(int Number);
+}

@@ -1,0 +1,96 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>Three instances of an application with a HybridCache, in virtual time, and one key among them.</summary>
+internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
+{
+    public const string Key = "pine";
+
+    private readonly DateTimeOffset _began = cluster.Time.GetUtcNow();
+
+    public VirtualCluster Cluster => cluster;
+
+    /// <summary>The owner of the key first.</summary>
+    public VirtualNode[] Nodes { get; } = [.. cluster.Nodes.OrderBy(node => node != cluster.OwnerOf(Key))];
+
+    public HybridCache Owner => Nodes[0].Get<HybridCache>();
+
+    public HybridCache A => Nodes[1].Get<HybridCache>();
+
+    public HybridCache B => Nodes[2].Get<HybridCache>();
+
+    public HybridCache[] All => [.. cluster.Nodes.Select(node => node.Get<HybridCache>())];
+
+    public int Loads => Count(HybridEventKind.Load);
+
+    public double Seconds => (cluster.Time.GetUtcNow() - _began).TotalSeconds;
+
+    public static void Run(
+        Func<Trio, Task> test, Action<PinyonHybridCacheOptions>? configure = null, Action<PinyonBuilder>? more = null)
+    {
+        List<HybridEvent> events = [];
+        VirtualCluster.Run(3, Add, cluster => test(new Trio(cluster, events)));
+
+        void Add(PinyonBuilder pinyon)
+        {
+            pinyon.AddHybridCache(options => options.OnEvent = events.Add).AddHybridCache(configure);
+            more?.Invoke(pinyon);
+        }
+    }
+
+    public int Count(HybridEventKind kind) => events.Count(happened => happened.Kind == kind);
+
+    public Task PassAsync(double seconds) => cluster.AdvanceAsync(TimeSpan.FromSeconds(seconds));
+
+    /// <summary>Gets the key, with a factory that ignores its token, and after some seconds returns a value or, without
+    /// one, throws.</summary>
+    public async Task<string> GetAsync(
+        HybridCache cache,
+        string? value,
+        double seconds = 0,
+        HybridCacheEntryOptions? options = null,
+        CancellationToken token = default)
+    {
+        return await cache.GetOrCreateAsync(Key, LoadAsync, options, ["tree"], token);
+
+        async ValueTask<string> LoadAsync(CancellationToken ignored)
+        {
+            await PassAsync(seconds);
+            return value ?? throw new IOException("The origin is down.");
+        }
+    }
+
+    /// <summary>Reads the key until all first levels answer it.</summary>
+    public async Task WarmAsync(string value, HybridCacheEntryOptions? options = null)
+    {
+        for (int round = 0; round < 4; round++)
+        {
+            foreach (HybridCache cache in All) await GetAsync(cache, value, options: options);
+        }
+
+        int hits = Count(HybridEventKind.LocalHit);
+        await ShouldAllHaveAsync(value);
+        Count(HybridEventKind.LocalHit).ShouldBe(hits + All.Length);
+    }
+
+    public async Task ShouldAllHaveAsync(string? value)
+    {
+        foreach (HybridCache cache in All) (await cache.TryGetAsync<string>(Key)).Value.ShouldBe(value);
+    }
+
+    /// <summary>Ends the key's entry in one of the ways that there are.</summary>
+    public static ValueTask EndAsync(HybridCache cache, string how) => how switch
+    {
+        "remove" => cache.RemoveAsync(["other", Key]),
+        "expire" => cache.ExpireAsync(Key),
+        "tag" => cache.RemoveByTagAsync(["other", "tree"]),
+        "*" => cache.RemoveByTagAsync("*"),
+        "clear" => cache.ClearAsync(allowFailSafe: false),
+        _ => cache.ClearAsync(),
+    };
+
+    public static TheoryData<string> Ends => ["remove", "expire", "tag", "*", "clear", "expire all"];
+}

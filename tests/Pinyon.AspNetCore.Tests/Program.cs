@@ -1,0 +1,19 @@
+using Pinyon.AspNetCore.Tests.Distributed;
+using Xunit.Runner.InProc.SystemConsole;
+
+// Tests in virtual time keep their threads busy, and members on real sockets would take that for silence.
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
+
+namespace Pinyon.AspNetCore.Tests;
+
+/// <summary>Runs a member that needs a process of its own, or else the tests.</summary>
+internal static class Program
+{
+    public static int Main(string[] arguments) => arguments switch
+    {
+        [StarvedProcess.Command, .. string[] options] => StarvedProcess.Run(options),
+        [StoreSamplesTests.Command, string path, .. string[] options] =>
+            AppDomain.CurrentDomain.ExecuteAssembly(path, options),
+        _ => ConsoleRunner.Run(arguments).GetAwaiter().GetResult(),
+    };
+}

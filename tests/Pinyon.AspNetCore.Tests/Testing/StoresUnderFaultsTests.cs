@@ -1,0 +1,26 @@
+using Microsoft.Extensions.Caching.Distributed;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Testing;
+
+public sealed class StoresUnderFaultsTests
+{
+    [Fact]
+    public void Session_WhoseOwnerPauses_IsNoMiss() => VirtualCluster.Run(
+        nodes: 3,
+        pinyon => pinyon.AddDistributedCache(),
+        async cluster =>
+        {
+            VirtualNode owner = cluster.OwnerOf("session");
+            IDistributedCache cache = cluster.Nodes.First(node => node != owner).Get<IDistributedCache>();
+            await cache.SetAsync("session", [1], CancellationToken.None);
+
+            cluster.Freeze(owner);
+
+            (await cache.GetAsync("session", CancellationToken.None)).ShouldBe([1]);
+        });
+
+    [Fact]
+    public void Node_WithAKey_IsRefusedBeforeItUsesTheRealNetwork() => Should.Throw<NotSupportedException>(() =>
+        VirtualCluster.Run(1, pinyon => pinyon.Services.AddPinyon("far", _ => { }), _ => Task.CompletedTask));
+}

@@ -1,0 +1,60 @@
+using Microsoft.Extensions.Caching.Distributed;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Testing;
+
+/// <summary>The samples of docs/guide/testing.md.</summary>
+public sealed class TestingPageTests
+{
+    [Fact]
+    public void Sample_OfALoader_Passes()
+    {
+        var prices = new CountingLoader(name => name == "pine" ? "4.50" : null);
+        var life = TimeSpan.FromMinutes(5);
+        VirtualCluster.Run(
+            nodes: 3,
+            pinyon => pinyon.AddGroup("prices", group => group with { Loader = prices.LoadAsync, TimeToLive = life }),
+            async cluster =>
+            {
+                foreach (VirtualNode node in cluster.Nodes) await node.Group("prices").GetAsync("pine");
+                Assert.Equal(1, prices.Count);
+
+                await cluster.AdvanceAsync(2 * life);
+                await cluster.Nodes[0].Group("prices").GetAsync("pine");
+                Assert.Equal(2, prices.Count);
+
+                cluster.Kill(cluster.OwnerOf("pine"));
+                Assert.NotNull(await cluster.Nodes[0].Group("prices").GetAsync("pine"));
+                Assert.Equal(3, prices.CountOf("pine"));
+            });
+    }
+
+    [Fact]
+    public void Sample_OfADistributedCache_Passes()
+    {
+        VirtualCluster.Run(nodes: 3, pinyon => pinyon.AddDistributedCache(), async cluster =>
+        {
+            var first = cluster.Nodes[0].Get<IDistributedCache>();
+            var second = cluster.Nodes[1].Get<IDistributedCache>();
+            await first.SetAsync("cart", [7], new() { SlidingExpiration = TimeSpan.FromMinutes(20) });
+            Assert.NotNull(await second.GetAsync("cart"));
+
+            await cluster.AdvanceAsync(TimeSpan.FromMinutes(21));
+            Assert.Null(await second.GetAsync("cart"));
+        });
+    }
+
+    [Fact]
+    public void Page_EverySample_IsOneOfTheseTests()
+    {
+        string[] samples = [.. Read("testing").Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
+
+        samples.ShouldNotBeEmpty();
+        foreach (string sample in samples) Read(nameof(TestingPageTests)).ShouldContain(sample);
+    }
+
+    private static string Read(string name) => string.Concat(
+        File.ReadLines(Path.Combine(AppContext.BaseDirectory, $"{name}.txt"))
+            .Where(line => !line.StartsWith("using ", StringComparison.Ordinal))
+            .Select(line => line.Trim()));
+}

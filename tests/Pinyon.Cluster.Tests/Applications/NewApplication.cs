@@ -1,0 +1,88 @@
+using System.Diagnostics;
+using System.Reflection;
+
+namespace Pinyon.Cluster.Tests.Applications;
+
+/// <summary>An application outside the repository that has our packages, made as docs/guide/embedding.md says.
+/// </summary>
+/// <remarks>It has its own package cache and asks no registry: other packages are those that this build used.</remarks>
+public sealed class NewApplication : IAsyncLifetime
+{
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-new-");
+    private readonly List<RunningProcess> _started = [];
+
+    public string Folder => Path.Combine(_root.FullName, "Shop");
+
+    public string Feed => Path.Combine(_root.FullName, "packages");
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    /// <summary>The blocks of a page that are in one language.</summary>
+    public static string[] BlocksOf(string page, string language) =>
+    [
+        .. File.ReadAllText(Path.Combine(RunScript.Root, "docs", "guide", page))
+            .Split($"```{language}\n").Skip(1).Select(part => part.Split("\n```")[0]),
+    ];
+
+    public async ValueTask InitializeAsync()
+    {
+        Directory.CreateDirectory(Folder);
+        LinkOtherPackages();
+        await File.WriteAllTextAsync(
+            Path.Combine(_root.FullName, "nuget.config"),
+            """
+            <configuration>
+              <config><add key="globalPackagesFolder" value="cache" /></config>
+              <fallbackPackageFolders><add key="others" value="others" /></fallbackPackageFolders>
+              <disabledPackageSources><add key="nuget" value="true" /></disabledPackageSources>
+            </configuration>
+            """,
+            Token);
+        string built = $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}";
+        await RunAsync(BlocksOf("embedding.md", "sh")[0].Replace("../pinyon", built));
+    }
+
+    /// <summary>Types commands in its folder, and returns their output.</summary>
+    public async Task<string> RunAsync(string commands)
+    {
+        RunningProcess shell = Start(commands);
+        (await shell.ExitAsync(Token)).ShouldBe(0, shell.Output);
+        return shell.Output;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (RunningProcess shell in _started)
+        {
+            using Process? running = shell.HasExited ? null : Process.GetProcessById(shell.Id);
+            running?.Kill(entireProcessTree: true);
+            await shell.DisposeAsync();
+        }
+
+        _root.Delete(recursive: true);
+    }
+
+    internal RunningProcess Start(string commands)
+    {
+        var shell = RunningProcess.Start(
+            "env", "--chdir", Folder, "--unset", "NUGET_PACKAGES", $"XDG_DATA_HOME={_root}", "DOTNET_NOLOGO=1",
+            "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1", "Pinyon__RequestTimeout=00:01:00",
+            "bash", "-ec", commands);
+        shell.Patience = TimeSpan.FromMinutes(5);
+        _started.Add(shell);
+        return shell;
+    }
+
+    // Not the whole cache: it may have older packages of ours with the same version.
+    private void LinkOtherPackages()
+    {
+        string others = _root.CreateSubdirectory("others").FullName;
+        string cache = typeof(NewApplication).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(item => item.Key == "NuGetPackageRoot").Value!;
+        foreach (DirectoryInfo package in new DirectoryInfo(cache).GetDirectories())
+        {
+            if (package.Name.StartsWith("pinyon", StringComparison.Ordinal)) continue;
+            Directory.CreateSymbolicLink(Path.Combine(others, package.Name), package.FullName);
+        }
+    }
+}

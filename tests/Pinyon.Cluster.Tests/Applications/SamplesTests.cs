@@ -1,0 +1,159 @@
+using System.Net;
+using System.Net.Http.Json;
+
+namespace Pinyon.Cluster.Tests.Applications;
+
+/// <summary>The applications under samples/, in processes of their own.</summary>
+[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(Alone)]
+public sealed class SamplesTests : IDisposable
+{
+    public const string Alone = "Applications";
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("pinyon-sample-");
+    private readonly HttpClient _client = new() { Timeout = TimeSpan.FromMinutes(5) };
+
+    /// <summary>Debug or Release, as this test was built.</summary>
+    public static string Configuration { get; } = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task ProductPage_ThreeInstances_LoadAPageOnceAndAgainAfterItsPriceChanged()
+    {
+        string[] urls = [NewUrl(), NewUrl(), NewUrl()];
+        await using RunningProcess a = await ShopAsync(urls[0]), b = await ShopAsync(urls[1]);
+        await using RunningProcess c = await ShopAsync(urls[2]);
+        foreach (string url in urls) await SeesAsync(url, members: 3);
+
+        await ShouldShowAsync("4.50", loads: 1);
+        (await _client.PutAsync($"{urls[1]}/products/1?cents=399", null, Token)).EnsureSuccessStatusCode();
+        await ShouldShowAsync("3.99", loads: 2);
+        (await _client.GetAsync($"{urls[2]}/products/9", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+
+        async Task ShouldShowAsync(string price, int loads)
+        {
+            string[] pages = await Task.WhenAll(urls.Select(url => _client.GetStringAsync($"{url}/products/1", Token)));
+            pages.Distinct().ShouldBe([$"<h1>Pine nuts</h1><p>{price}</p>\n"]);
+            (await Task.WhenAll(urls.Select(StateAsync))).Sum(state => state.Loads).ShouldBe(loads);
+        }
+    }
+
+    [Fact]
+    public async Task Prices_TwoInstances_ShareALoadAndSeeEachOthersChanges()
+    {
+        (string a, string b) = (NewUrl(), NewUrl());
+        await using RunningProcess first = await ShopAsync(a, "Prices"), second = await ShopAsync(b, "Prices");
+        await first.LineAsync("slots of this node now", Token);
+
+        await ShouldShowAsync("null", first, a, b);
+        (await _client.PutAsync($"{b}/prices/1/3.99", null, Token)).EnsureSuccessStatusCode();
+        await ShouldShowAsync("\"3.99\"", second, b, a);
+        (await _client.DeleteAsync($"{b}/prices", Token)).EnsureSuccessStatusCode();
+        await ShouldShowAsync("\"3.99\"", first, a, b);
+        (await _client.GetFromJsonAsync<DateTimeOffset?>($"{a}/changed", Token)).ShouldNotBeNull();
+
+        async Task ShouldShowAsync(string amount, RunningProcess loader, params string[] urls)
+        {
+            foreach (string url in urls.Concat(urls))
+            {
+                (await _client.GetStringAsync($"{url}/prices/1", Token))
+                    .ShouldBe($"{{\"amount\":{amount},\"loadedBy\":{loader.Id}}}");
+            }
+        }
+    }
+
+    [Fact]
+    public async Task BatchWorker_OrdersThatOverlap_AsksOnceForWhatIsMissing()
+    {
+        await using RunningProcess worker = Start("BatchWorker", "Logging__LogLevel__Default=Error");
+
+        (await worker.ExitAsync(Token)).ShouldBe(0);
+        worker.Output.ShouldBe("""
+            Asking the supplier for 20 prices
+            Articles 1 to 20 cost 2100
+            Asking the supplier for 10 prices
+            Articles 11 to 30 cost 4100
+            Articles 6 to 25 cost 3100
+            """);
+    }
+
+    [Fact]
+    public async Task AppHost_RunByAspire_HasReplicasInAClusterAndAProjectOnServers()
+    {
+        (Uri shop, Uri api, Uri cache) = (new(NewUrl()), new(NewUrl()), new(NewUrl()));
+        await using RunningProcess host = Start(
+            "AppHost", $"ShopPort={shop.Port}", $"ApiPort={api.Port}", $"CachePort={cache.Port}", "Window=01:00:00",
+            $"Server={Path.Combine(AppContext.BaseDirectory, "pinyon-server")}", $"ASPNETCORE_URLS={NewUrl()}",
+            $"ASPIRE_DASHBOARD_OTLP_ENDPOINT_URL={NewUrl()}", "ASPIRE_ALLOW_UNSECURED_TRANSPORT=true",
+            "DcpPublisher__WaitForResourceCleanup=true",
+            $"DOTNET_ROOT={Path.GetFullPath("../../../..", typeof(object).Assembly.Location)}");
+        try
+        {
+            await SeesAsync($"{shop}", members: 2);
+            await SeesAsync($"{cache}healthz", members: 2);
+            await UntilAsync(async () => await _client.GetStringAsync(api, Token) == "Hello"
+                && (await IsCountedAsync("127.0.0.1") || await IsCountedAsync("::1")));
+
+            (await StateAsync($"{cache}healthz")).Members.ShouldBe(2, "the API owns nothing");
+        }
+        finally
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine(host.Output);
+            if (!host.HasExited) Signals.SendTerminate(host.Id);
+            host.Patience = TimeSpan.FromMinutes(5);
+            await host.ExitAsync(Token);
+        }
+
+        async Task<bool> IsCountedAsync(string client) =>
+            (await _client.GetStringAsync($"{cache}explainz/limits/client {client}", Token)).Contains("\"found\":true");
+    }
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _folder.Delete(recursive: true);
+    }
+
+    private static string NewUrl() => $"http://127.0.0.1:{Ports.Next()}";
+
+    private static async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(5));
+        while (true)
+        {
+            try
+            {
+                if (await condition()) return;
+            }
+            catch (HttpRequestException)
+            {
+                // It has not started yet.
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System, limit.Token);
+        }
+    }
+
+    private RunningProcess Start(string sample, params string[] variables) => RunningProcess.Start("env", [
+        "--chdir", _folder.FullName, $"XDG_DATA_HOME={_folder}",
+        $"ConnectionStrings__Shop=Data Source={_folder}/shop.db", .. variables,
+        "dotnet", Path.Combine(RunScript.Root, "samples", sample, "bin", Configuration, "net10.0", $"{sample}.dll"),
+    ]);
+
+    private async Task<RunningProcess> ShopAsync(string url, string sample = "ProductPage")
+    {
+        RunningProcess shop = Start(
+            sample, "DOTNET_ENVIRONMENT=Development", $"URLS={url}", "Pinyon__RequestTimeout=00:01:00",
+            $"DOTNET_CONTENTROOT={Path.Combine(RunScript.Root, "samples", sample)}");
+        await shop.LineAsync("Application started", Token);
+        return shop;
+    }
+
+    private Task SeesAsync(string url, int members) =>
+        UntilAsync(async () => await StateAsync(url) is { MovingSlots: 0 } state && state.Members == members);
+
+    private async Task<State> StateAsync(string url) => (await _client.GetFromJsonAsync<State>(url, Token))!;
+
+    private sealed record State(int Members, int MovingSlots, int Loads);
+}

@@ -1,0 +1,99 @@
+using System.Text.RegularExpressions;
+
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>A page of docs/guide, whose commands are typed as they stand there and must answer as it shows.</summary>
+/// <remarks>
+/// A section is a script of its own, which begins with the page's first commands. It has its own network and its own
+/// /etc/hosts where the machine allows that, since pages name fixed ports.
+/// </remarks>
+internal sealed partial class GuidePage(string name)
+{
+    private const string Mark = "@@ ";
+
+    private static readonly string[] Unshare = ["unshare", "--map-root-user", "--mount", "--net"];
+
+    private readonly string[] _sections =
+    [
+        .. Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", "guide", name)))
+            .Where(section => ShownCommand.In(section).Length > 0),
+    ];
+
+    /// <summary>The sections with commands, after the first one.</summary>
+    public IEnumerable<string> Titles => _sections.Skip(1).Select(TitleOf);
+
+    /// <summary>Whether the error output is a part of the answers.</summary>
+    public bool ShowsErrors { get; init; }
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>Types the first section, and then these.</summary>
+    public async Task TypeAsync(params IEnumerable<string> titles)
+    {
+        string text = _sections[0] + string.Concat(titles.Select(title => _sections.Single(s => TitleOf(s) == title)));
+        bool isApart = await CanUnshareAsync();
+        Assert.SkipWhen(text.Contains("$ etcd ") && !File.Exists("/usr/bin/etcd"), "etcd-server is not installed");
+        Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine allows no mounts of one's own.");
+        await using FileStream? turn = isApart ? null : await RunScript.TakeTurnAsync();
+
+        ShownCommand[] commands = ShownCommand.In(text);
+        string[] answers = $"\n{await RunAsync(commands, isApart)}".Split($"\n{Mark}")[1..];
+        for (int i = 0; i < commands.Length; i++)
+        {
+            answers.Length.ShouldBeGreaterThan(i + 1, $"$ {commands[i].Line}\n--- did not end");
+            commands[i].ShouldHaveAnswered(answers[i]);
+        }
+    }
+
+    private static string TitleOf(string section) => section.Split('\n')[0];
+
+    private static async Task<bool> CanUnshareAsync()
+    {
+        await using var attempt = RunningProcess.Start("env", [.. Unshare, "ip", "link", "set", "lo", "up"]);
+        return await attempt.ExitAsync(Cancellation) == 0;
+    }
+
+    private async Task<string> RunAsync(ShownCommand[] commands, bool isApart)
+    {
+        string directory = Directory.CreateTempSubdirectory("pinyon-page-").FullName;
+        try
+        {
+            await WriteProgramAsync("pinyon-server", $"exec {string.Join(' ', ServerNode.Command)} \"$@\"");
+            await WriteProgramAsync("sudo", "exec \"$@\"");
+            await WriteProgramAsync("page", ScriptOf(commands, isApart));
+
+            // "timeout" ends the nodes too, if a command never answers.
+            await using var page = RunningProcess.Start("timeout", [
+                "--signal=KILL", "200", .. isApart ? Unshare : [], "env", "--chdir", directory, $"TMPDIR={directory}",
+                "bash", "page",
+            ]);
+            page.Patience = TimeSpan.FromMinutes(4);
+            await page.ExitAsync(Cancellation);
+            string errors = await File.ReadAllTextAsync(Path.Combine(directory, "errors"), Cancellation);
+            TestContext.Current.TestOutputHelper?.WriteLine($"{page.Output}\n{errors}");
+            return page.Output;
+        }
+        finally
+        {
+            Directory.Delete(directory, recursive: true);
+        }
+
+        Task WriteProgramAsync(string program, string script) =>
+            File.WriteAllTextAsync(Path.Combine(directory, program), $"#!/usr/bin/env bash\n{script}\n", Cancellation);
+    }
+
+    /// <summary>The commands in one shell, with a line before each and after the last one.</summary>
+    private string ScriptOf(ShownCommand[] commands, bool isApart) =>
+        $"""
+        trap 'kill -KILL $(jobs -p); wait' EXIT
+        PATH=$PWD:$PATH
+        chmod +x pinyon-server sudo
+        {(isApart ? "ip link set lo up; cp /etc/hosts hosts; mount --bind hosts /etc/hosts" : "")}
+        exec 2>errors {(ShowsErrors ? "2>&1" : "")}
+        {string.Concat(commands.Select(command => $"printf '\\n{Mark}\\n'\n{command.Line}\n"))}
+        printf '\n{Mark}\n'
+        """;
+
+    [GeneratedRegex("^##+ ", RegexOptions.Multiline, 1000)]
+    private static partial Regex Headings();
+}

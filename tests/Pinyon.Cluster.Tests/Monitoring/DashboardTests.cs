@@ -1,0 +1,197 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Playwright;
+using Pinyon.AspNetCore;
+using static Microsoft.Playwright.Assertions;
+
+namespace Pinyon.Cluster.Tests.Monitoring;
+
+/// <summary>The dashboard of one node; <see cref="DemoTests"/> has that of a cluster.</summary>
+[Collection<OneBrowser>]
+public sealed class DashboardTests(Chromium chromium)
+{
+    private const string Pine = "ui/api/key?group=default&key=pine";
+
+    private static readonly CacheValue Nut = new("secret nut"u8.ToArray());
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Page_WithHostileText_ShowsItAsTextOnEveryScreen()
+    {
+        string hostile = $"<img src=x onerror=alert(1)>\"&#+/../松{new string('w', 100)}";
+        await using var web = new WebNode(pinyon => pinyon.Configure(options => options.Name = hostile));
+        web.App.MapPinyonDashboard("/admin/cache").AllowAnonymous();
+        await web.StartAsync();
+        await HeatAsync(web.Group, $"{hostile}\u202e\n", 30_000);
+        for (int i = 0; i < 10_000; i++) await web.Group.GetAsync("missing", Cancellation);
+
+        IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}admin/cache");
+        await Expect(page.Locator("#name")).ToHaveTextAsync(hostile);
+        await Expect(page.Locator("#ratio-ever")).ToHaveTextAsync("75%");
+        await Expect(page.Locator("#groups")).ToContainTextAsync("of 32 MB");
+        foreach (string key in (string[])["Tab", "Tab", "Tab", "Enter"]) await page.Keyboard.PressAsync(key);
+
+        await Expect(page.Locator("#verdict")).ToContainTextAsync($"{hostile}\\u{{202e}}\\u{{a}} is cached");
+        await Expect(page.Locator("#answer")).ToBeFocusedAsync();
+        await Expect(page.Locator("#remove")).ToBeHiddenAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Pause" }).PressAsync("Enter");
+        await Expect(page.Locator("#status")).ToHaveTextAsync("paused");
+        await ShouldBeSmallAsync(page);
+        chromium.Errors.ShouldBeEmpty();
+        await Chromium.ShouldBeAccessibleAsync(page);
+        await page.SetViewportSizeAsync(320, 640);
+        await page.GetByRole(AriaRole.Button, new() { Name = "Dark" }).PressAsync("Space");
+        await Expect(page.Locator("html")).ToHaveCSSAsync("color-scheme", "dark");
+        await Chromium.ShouldBeAccessibleAsync(page);
+        (await Should.ThrowAsync<PlaywrightException>(page.EvaluateAsync("document.body.innerHTML = '<b>'")))
+            .Message.ShouldContain("TrustedHTML");
+    }
+
+    [Fact]
+    [Trait("Program", "native")]
+    public async Task Page_OfANodeWithTokens_AsksForOneAndRemovesWithTheRightToWrite()
+    {
+        string file = Path.GetTempFileName();
+        await using var removal = new FileStream(
+            file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, 0, FileOptions.DeleteOnClose);
+        (string admin, string writer) = (await TokenAsync(file, "a:admin"), await TokenAsync(file, "b:admin,write"));
+        await using var node = ServerNode.WithFreePorts("node1");
+        await node.StartAsync("--tokens", file);
+        using var client = new HttpClient { BaseAddress = node.Http };
+        client.DefaultRequestHeaders.Authorization = new("Bearer", writer);
+        await client.PostAsync("", new StringContent("""{"pine": 1}"""), Cancellation);
+        client.DefaultRequestHeaders.Authorization = new("Bearer", admin);
+        (await client.DeleteAsync(Pine, Cancellation)).StatusCode.ShouldBe(HttpStatusCode.Forbidden);
+
+        IPage page = await chromium.OpenAsync($"{node.Http}ui");
+        await EnterAsync(page.Locator("#token"), "wrong");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The token is not valid.");
+        await Chromium.ShouldBeAccessibleAsync(page);
+        await EnterAsync(page.Locator("#token"), writer);
+        await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
+        await EnterAsync(page.Locator("#key"), "pine");
+        await page.Locator("#remove").ClickAsync();
+        await Expect(page.Locator("#verdict")).ToHaveTextAsync("pine is not cached.");
+
+        Signals.SendKill(node.Process.Id);
+        await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The node does not answer. Trying again.");
+    }
+
+    [Theory]
+    [InlineData("Production", "localhost", HttpStatusCode.Forbidden)]
+    [InlineData("Development", "localhost:5000", HttpStatusCode.OK)]
+    [InlineData("Development", "shop.dev.localhost", HttpStatusCode.OK)]
+    [InlineData("Development", "[::1]:5000", HttpStatusCode.OK)]
+    [InlineData("Development", "localhost.example", HttpStatusCode.Forbidden)]
+    public async Task Application_ThatSaysNothingOfAccess_ShowsItOnlyInDevelopment(
+        string name, string host, HttpStatusCode expected)
+    {
+        await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), name);
+        web.App.MapPinyonDashboard();
+        web.Client.DefaultRequestHeaders.Host = host;
+        await web.StartAsync();
+
+        foreach (string path in (string[])["ui/", "ui/api/state", Pine])
+        {
+            (await web.AskAsync(path)).Status.ShouldBe(expected, path);
+        }
+
+        (await web.AskAsync(Pine, "DELETE")).Status.ShouldBe(HttpStatusCode.Forbidden);
+    }
+
+    [Theory]
+    [InlineData("stranger", false, false)]
+    [InlineData("viewer", true, false)]
+    [InlineData("viewer remover", true, true)]
+    public async Task Application_WithPolicies_FollowsThem(string roles, bool sees, bool removes)
+    {
+        await using var web = new WebNode(pinyon =>
+        {
+            pinyon.Services.AddAuthentication().AddBearerToken();
+            foreach (string role in (string[])["viewer", "remover"])
+            {
+                pinyon.Services.AddAuthorizationBuilder().AddPolicy(role, policy => policy.RequireAssertion(asked =>
+                    $"{((HttpContext)asked.Resource!).Request.Headers["Roles"]}".Contains(role)));
+            }
+        });
+        web.App.MapPinyonDashboard(removePolicy: "remover").RequireAuthorization("viewer");
+        await web.StartAsync();
+        await web.Group.SetAsync("pine", Nut, Cancellation);
+        web.Client.DefaultRequestHeaders.Add("Roles", roles);
+
+        (await web.AskAsync("ui/api/state")).Text.Contains("web1").ShouldBe(sees);
+        await web.AskAsync(Pine, "DELETE");
+
+        (await web.Group.GetAsync("pine", Cancellation) is null).ShouldBe(removes);
+    }
+
+    [Fact]
+    public async Task Reports_OfOddKeys_AreShortAndHaveNoValue()
+    {
+        await using var web = new WebNode();
+        web.App.MapPinyonDashboard().AllowAnonymous();
+        await web.StartAsync();
+        for (int i = 0; i < 20; i++) await HeatAsync(web.Group, $"{i}".PadRight(20_000, 'x'), 100);
+        await web.Group.SetAsync("pine", Nut, Cancellation);
+
+        string state = (await web.AskAsync("ui/api/state")).Text;
+
+        state.Length.ShouldBeInRange(6_000, 9_000);
+        (state + await web.AskAsync(Pine)).ShouldNotContain("secret");
+        (await web.AskAsync("ui/api/key?group=default")).Text.ShouldBe("A key has 1 to 65535 bytes.\n");
+        (await web.AskAsync("ui/api/key?group=x&key=y")).Text.ShouldBe("There is no such group.\n");
+        (await web.AskAsync($"{Pine}%ff%ed%a0%80")).Status.ShouldBe(HttpStatusCode.OK);
+    }
+
+    [Fact]
+    public async Task Traffic_OfAHybridCache_IncludesItsFirstLevelAndItsFactories()
+    {
+        await using var web = new WebNode(pinyon => pinyon.AddHybridCache());
+        web.App.MapPinyonDashboard().AllowAnonymous();
+        await web.StartAsync();
+        var cache = web.App.Services.GetRequiredService<HybridCache>();
+
+        for (int i = 0; i < 100; i++)
+        {
+            await cache.GetOrCreateAsync("pine", _ => ValueTask.FromResult("nut"), cancellationToken: Cancellation);
+        }
+
+        JsonNode group = JsonNode.Parse((await web.AskAsync("ui/api/state")).Text)!["groups"]!.AsArray()
+            .Single(each => (string?)each!["name"] == "hybrid")!;
+        $"{group["reads"]} reads, {group["hits"]} hits, {group["loads"]} load".ShouldBe("100 reads, 99 hits, 1 load");
+    }
+
+    private static async Task ShouldBeSmallAsync(IPage page)
+    {
+        int bytes = await page.EvaluateAsync<int>("""
+            [...new Map(performance.getEntries().map(entry => [entry.name, entry.transferSize ?? 0])).values()]
+                .reduce((a, b) => a + b)
+            """);
+        TestContext.Current.TestOutputHelper!.WriteLine($"transferred: {bytes} bytes");
+        bytes.ShouldBeInRange(20_000, 150_000);
+    }
+
+    private static async Task HeatAsync(Group group, CacheKey key, int reads)
+    {
+        await group.SetAsync(key, Nut, Cancellation);
+        for (int i = 0; i < reads; i++) await group.GetAsync(key, Cancellation);
+    }
+
+    private static async Task EnterAsync(ILocator field, string text)
+    {
+        await field.FillAsync(text);
+        await field.PressAsync("Enter");
+    }
+
+    private static async Task<string> TokenAsync(string file, string rights)
+    {
+        string note =
+            await Tool.RunAsync("sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", rights]);
+        return note.Split('\n').Single(line => line.StartsWith(' ')).Trim();
+    }
+}

@@ -1,0 +1,126 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Playwright;
+using Pinyon.Demo;
+using static Microsoft.Playwright.Assertions;
+
+namespace Pinyon.Cluster.Tests.Monitoring;
+
+/// <summary><c>./run.sh demo</c> in a terminal of 80 columns, with its dashboard in a browser.</summary>
+[Collection<OneBrowser>]
+public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
+{
+    private const string Dashboard = "http://127.0.0.1:9527/ui/";
+
+    private readonly string _socket = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothing()
+    {
+        await chromium.OpenAsync("about:blank");
+        await using FileStream turn = await RunScript.TakeTurnAsync();
+        await TmuxAsync("new-session", "-d", "-x", "80", "-y", "24", "-c", RunScript.Root,
+            "env -u MSBuildExtensionsPath -u MSBuildSDKsPath -u MSBUILD_EXE_PATH ./run.sh demo; echo ended $?; cat");
+        try
+        {
+            await ShowsAsync(Dashboard);
+            await PlayAsync(await chromium.OpenAsync(Dashboard, Picture is null ? 1 : 1.5f));
+            await TmuxAsync("send-keys", "q");
+
+            (await ShowsAsync("ended ")).ShouldContain(" requests: 0 failed, 0 stale, 1 load per key.\nended 0");
+            Enumerable.Range(9527, 3).ShouldAllBe(port => Ports.IsFree(port));
+        }
+        finally
+        {
+            await TmuxAsync("kill-server");
+            File.Delete(_socket);
+        }
+    }
+
+    [Fact]
+    public async Task Counters_OfABadCache_AreNotZero()
+    {
+        await using var origin = new DemoOrigin();
+        string address = await origin.StartAsync();
+        await using var bad = new WebNode();
+        bad.App.MapPost("/", () => Results.Ok());
+        bad.App.MapGet("/cache/default/{key}", () => "0");
+        bad.App.MapGet("/cache/products/pinyon-1", () => Results.Redirect($"{address}/pinyon-1"));
+        await bad.StartAsync();
+        using var load = new DemoLoad(bad.Client.BaseAddress!);
+        using var stop = new CancellationTokenSource();
+
+        Task running = load.RunAsync(stop.Token);
+        await Tool.UntilAsync(
+            () => Task.FromResult($"{(load.Failed > 0, load.Stale > 0, origin.Loads.Sum() > 1)}"), "True, True, True");
+
+        await stop.CancelAsync();
+        await Should.ThrowAsync<OperationCanceledException>(running);
+    }
+
+    /// <summary>Where bench/dashboard.sh wants the README's picture.</summary>
+    private static string? Picture => Environment.GetEnvironmentVariable("PINYON_PICTURE");
+
+    private async Task PlayAsync(IPage page)
+    {
+        await ShowsAsync("Press k");
+        await Expect(page.Locator("#answering")).ToHaveTextAsync("3 of 3");
+        await Expect(page.Locator("#ratio-chart .curve")).Not.ToHaveCountAsync(0);
+        (await page.APIRequest.DeleteAsync($"{Dashboard}api/key?group=products&key=oak-1")).Status.ShouldBe(403);
+
+        await LingerAsync(page, 20);
+        await TmuxAsync("send-keys", "k");
+        (await ShowsAsync("Press r")).ShouldContain("node3    down");
+        await Expect(page.Locator("#members tr").Last).ToContainTextAsync("gone");
+        await Expect(page.Locator("#spokes path")).ToHaveCountAsync(2);
+
+        await LingerAsync(page, 36);
+        await TmuxAsync("send-keys", "r");
+        (await ShowsAsync("Press k")).ShouldContain("the origin counted 1,000 loads of 1,000 keys");
+        await Expect(page.Locator("#spokes path")).ToHaveCountAsync(3);
+        await Expect(page.Locator("#handoff dd").Last).ToContainTextAsync("MB");
+        chromium.Errors.ShouldBeEmpty();
+        if (Picture is not null) await PhotographAsync(page);
+        await page.CloseAsync();
+    }
+
+    /// <summary>Only for the picture: spreads the steps over the minute that its charts show.</summary>
+    private static async Task LingerAsync(IPage page, int second)
+    {
+        if (Picture is null) return;
+        double age = await page.EvaluateAsync<double>("performance.now() / 1000");
+        await Task.Delay(TimeSpan.FromSeconds(Math.Max(0, second - age)), TimeProvider.System, Cancellation);
+    }
+
+    private async Task PhotographAsync(IPage page)
+    {
+        await LingerAsync(page, 58);
+        await page.Locator("#hot-keys button").First.DispatchEventAsync("click");
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("is cached");
+        await page.Locator("#answer").BlurAsync();
+        await page.ScreenshotAsync(new() { Path = Picture, FullPage = true });
+        for (int i = 0; i < 9; i++)
+        {
+            IPage fresh = await chromium.OpenAsync(Dashboard);
+            double paint = await fresh.EvaluateAsync<double>("""
+                new Promise(done => new PerformanceObserver(all => all.getEntriesByName("first-contentful-paint")
+                    .forEach(paint => done(paint.startTime))).observe({ type: "paint", buffered: true }))
+                """);
+            output.WriteLine($"first contentful paint: {paint:F0} ms");
+        }
+    }
+
+    private Task<string> ShowsAsync(string text) => Tool.UntilAsync(
+        async () =>
+        {
+            string screen = await TmuxAsync("capture-pane", "-p");
+            if (!screen.Contains(text)) screen.ShouldNotContain("ended ", customMessage: screen);
+            return screen;
+        },
+        text);
+
+    private Task<string> TmuxAsync(params string[] words) =>
+        Tool.RunAsync("tmux", ["-u", "-f", "/dev/null", "-S", _socket, .. words]);
+}

@@ -1,0 +1,79 @@
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Pinyon.AspNetCore;
+using Pinyon.Membership;
+
+namespace Pinyon.Cluster.Tests.Monitoring;
+
+[Collection<OneBrowser>]
+public sealed class HealthTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    [Trait("Program", "native")]
+    public async Task Probes_WhileSlotsMove_AreLiveButNotReady()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        (ServerNode first, ServerNode second) = (cluster.Nodes[0], cluster.Nodes[1]);
+        await first.StartAsync(cluster.Nodes, "--handoff-rate", "1KB", "--handoff-time", "10m");   // takes hours
+        for (int i = 0; i < 400; i++) await cluster.PostAsync(first, $"{{\"key{i}\": \"{new string('x', 50_000)}\"}}");
+
+        await second.StartAsync(cluster.Nodes);
+        (await ProbesAsync(second)).ShouldBe("200 live, 503 joining");
+        (await ProbesAsync(first)).ShouldBe("200 live, 200 ready");
+
+        Signals.SendTerminate(first.Process.Id);
+        await Tool.UntilAsync(() => ProbesAsync(first), "200 live, 503 draining");
+
+        Signals.SendKill(first.Process.Id);   // the slots will never come, which must not keep a node unready
+        await Tool.UntilAsync(() => ProbesAsync(second), "200 live, 200 ready");
+
+        async Task<string> ProbesAsync(ServerNode node) =>
+            $"{await ProbeAsync(node, "live")}, {await ProbeAsync(node, "ready")}";
+
+        async Task<string> ProbeAsync(ServerNode node, string name)
+        {
+            HttpResponseMessage answer = await cluster.GetAsync(node, $"healthz/{name}");
+            return $"{answer.StatusCode:D} {(await answer.Content.ReadAsStringAsync(Cancellation)).Split('"')[3]}";
+        }
+    }
+
+    [Fact]
+    public async Task Check_OfAnApplication_FollowsTheLifeOfItsNode()
+    {
+        await using var web = new WebNode(pinyon => pinyon.AddHealthCheck());
+        (await CheckAsync(web)).ShouldBe("Unhealthy: The node is joining.");
+
+        await web.StartAsync();
+        (await CheckAsync(web)).ShouldBe("Healthy: ");
+
+        await web.Node.LeaveAsync(Cancellation);
+        (await CheckAsync(web)).ShouldBe("Unhealthy: The node is draining.");
+        (await web.AskAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.ServiceUnavailable);
+        (await web.AskAsync("healthz/live")).Status.ShouldBe(HttpStatusCode.OK);
+    }
+
+    [Fact]
+    public async Task Check_WithALostMember_IsDegradedAndReady()
+    {
+        await using var web = new WebNode(pinyon => pinyon.AddHealthCheck().Configure(options =>
+        {
+            options.Members.Add(new Member("web1", $"127.0.0.1:{Ports.Next()}"));
+            options.Members.Add(new Member("lost", $"127.0.0.1:{Ports.Next()}"));
+        }));
+        await web.StartAsync();
+
+        await Tool.UntilAsync(() => CheckAsync(web), "Degraded: One member cannot be reached.");
+
+        (await web.AskAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.OK);
+    }
+
+    private static async Task<string> CheckAsync(WebNode web)
+    {
+        HealthReport report = await web.App.Services.GetRequiredService<HealthCheckService>()
+            .CheckHealthAsync(check => check.Tags.Contains("ready"), Cancellation);
+        return $"{report.Status}: {report.Entries["pinyon"].Description}";
+    }
+}

@@ -1,0 +1,36 @@
+namespace Pinyon.Cluster.Tests.Monitoring;
+
+/// <summary>Programs that test.sh installs where it can.</summary>
+internal static class Tool
+{
+    /// <summary>The program's path; skips the test if there is none.</summary>
+    public static string Find(string name)
+    {
+        string? path = Environment.GetEnvironmentVariable("PATH")!.Split(':')
+            .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
+        Assert.SkipWhen(path is null, $"{name} is not installed");
+        return path!;
+    }
+
+    /// <summary>Runs a program, which has to succeed, and returns its output.</summary>
+    public static async Task<string> RunAsync(string name, params string[] arguments)
+    {
+        await using var process = RunningProcess.Start(Find(name), arguments);
+        (await process.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, process.Output);
+        return process.Output;
+    }
+
+    /// <summary>Reads a text until it has a part, for five minutes at most.</summary>
+    public static async Task<string> UntilAsync(Func<Task<string>> read, string part)
+    {
+        long began = TimeProvider.System.GetTimestamp();
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (true)
+        {
+            string text = await read();
+            if (text.Contains(part)) return text;
+            TimeProvider.System.GetElapsedTime(began).TotalMinutes.ShouldBeLessThan(5, $"no '{part}' in\n{text}");
+            await timer.WaitForNextTickAsync(TestContext.Current.CancellationToken);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+# For "promtool test rules": every alert fires for the job "ill", and none for the job "well".
+rule_files: [../../../deploy/monitoring/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ill"}', values: 1 0x30}
+      - {series: 'up{job="well"}', values: 1x30}
+      - {series: 'pinyon_links{job="ill",pinyon_state="down"}', values: 1x30}
+      - {series: 'pinyon_links{job="well",pinyon_state="down"}', values: 0x30}
+      - {series: 'pinyon_peer_other_rings_total{job="ill"}', values: 0+5x30}
+      - {series: 'pinyon_peer_other_rings_total{job="well"}', values: 5x30}
+      - {series: 'pinyon_request_duration_seconds_count{job="ill",pinyon_result="timed_out"}', values: 0+20x30}
+      - {series: 'pinyon_request_duration_seconds_count{job="well",pinyon_result="timed_out"}', values: 0+5x30}
+      - {series: 'pinyon_request_duration_seconds_count{job="ill",pinyon_result="not_found"}', values: 0+1000x30}
+      - {series: 'pinyon_request_duration_seconds_count{job="well",pinyon_result="not_found"}', values: 0+1000x30}
+      - {series: 'pinyon_loads_errors_total{job="ill"}', values: 0+10x30}
+      - {series: 'pinyon_loads_errors_total{job="well"}', values: 0+1x30}
+      - {series: 'pinyon_loads_started_total{job="ill"}', values: 0+100x30}
+      - {series: 'pinyon_loads_started_total{job="well"}', values: 0+100x30}
+      - {series: 'pinyon_evictions_total{job="ill"}', values: 0+300x30}
+      - {series: 'pinyon_evictions_total{job="well"}', values: 0+100x30}
+      - {series: 'pinyon_entries{job="ill"}', values: 1000x30}
+      - {series: 'pinyon_entries{job="well"}', values: 1000x30}
+      - {series: 'pinyon_handoff_leaving{job="ill"}', values: 9x30}
+      - {series: 'pinyon_handoff_leaving{job="well"}', values: 9x30}
+      - {series: 'pinyon_handoff_bytes_total{job="ill"}', values: 7x30}
+      - {series: 'pinyon_handoff_bytes_total{job="well"}', values: 0+7x30}
+      - {series: 'pinyon_replicas_skipped_total{job="ill"}', values: 0+1x30}
+      - {series: 'pinyon_replicas_skipped_total{job="well"}', values: 3x30}
+      - {series: 'pinyon_clocks_ahead_total{job="ill"}', values: 0+1x30}
+      - {series: 'pinyon_clocks_ahead_total{job="well"}', values: 3x30}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{job="ill"}', value: 9}

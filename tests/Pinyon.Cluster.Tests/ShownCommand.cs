@@ -1,0 +1,44 @@
+using System.Text.RegularExpressions;
+
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>A command of a page, and what the page shows of its answer.</summary>
+/// <param name="Line">What a reader types; several lines if it is a script.</param>
+/// <param name="Answer">Lines of the answer, perhaps not all.</param>
+internal sealed partial record ShownCommand(string Line, string[] Answer)
+{
+    /// <summary>The commands of a page in their order: lines after "$ " of a console, and whole scripts.</summary>
+    public static ShownCommand[] In(string text) =>
+    [
+        .. from block in Blocks().Matches(text)
+           from command in block.Groups["kind"].Value == "bash"
+               ? [new ShownCommand(block.Groups["text"].Value, [])]
+               : OfConsole(block.Groups["text"].Value)
+           select command,
+    ];
+
+    /// <summary>Each line shown is there; … stands for anything, a long number or a time for any other.</summary>
+    public void ShouldHaveAnswered(string answer)
+    {
+        string[] lines = answer.ReplaceLineEndings("\n").Split('\n');
+        foreach (string shown in Answer)
+        {
+            string pattern = Changing().Replace(Regex.Escape(shown).Replace("…", ".*"), @"[\d:.]+");
+            lines.ShouldContain(
+                line => Regex.IsMatch(line, $"^{pattern}$", RegexOptions.None, TimeSpan.FromSeconds(1)),
+                $"$ {Line}\n{shown}\n--- is not in\n{answer}");
+        }
+    }
+
+    private static IEnumerable<ShownCommand> OfConsole(string block) =>
+        from part in ("\n" + block).Split("\n$ ").Skip(1)
+        let lines = part.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        select new ShownCommand(lines[0], lines[1..]);
+
+    [GeneratedRegex(
+        "^```(?<kind>console|bash)\n(?<text>.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline, 1000)]
+    private static partial Regex Blocks();
+
+    [GeneratedRegex(@"\d\d:\d\d:\d\d\\\.\d{3}|\d+(?=\\ ms)|\d{9,}", RegexOptions.None, 1000)]
+    private static partial Regex Changing();
+}

@@ -1,0 +1,26 @@
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>A process that gossips to a cluster whose secret it does not have.</summary>
+public sealed class WithoutSecretTests : IDisposable
+{
+    private readonly string _secret = Path.GetTempFileName();
+
+    [Fact]
+    public async Task Gossip_WithoutTheSecret_IsIgnoredAndTheLogSaysWhy()
+    {
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        await File.WriteAllTextAsync(_secret, $"{Guid.NewGuid():N}{Guid.NewGuid():N}", cancellation);
+        await using var cluster = LocalCluster.WithFreePorts(1);
+        ServerNode member = cluster.Nodes[0];
+        await member.StartAsync("--memory", "64MB", "--peer-secret-file", _secret);
+
+        await using var stranger = ServerNode.Run(
+            "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", "--memory", "64MB", "--join", member.Peer);
+
+        string line = await member.Process.LineAsync("port of members was closed", cancellation);
+        line.ShouldContain("It has no secret and no certificate.");
+        await cluster.SeesAsync(member, members: 1);
+    }
+
+    public void Dispose() => File.Delete(_secret);
+}

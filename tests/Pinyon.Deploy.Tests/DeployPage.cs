@@ -1,0 +1,31 @@
+using Pinyon.Cluster.Tests;
+
+namespace Pinyon.Deploy.Tests;
+
+/// <summary>docs/guide/deploy.md, whose commands are typed as they stand there.</summary>
+internal static class DeployPage
+{
+    private const string Mark = "@@";
+
+    /// <summary>The commands of each section that has any, by its title.</summary>
+    public static Dictionary<string, ShownCommand[]> Sections { get; } =
+        File.ReadAllText(Path.Combine(Shell.Root, "docs", "guide", "deploy.md")).Split("\n##")
+            .Select(text => (Title: text.Split('\n')[0].TrimStart('#', ' '), Commands: ShownCommand.In(text)))
+            .Where(section => section.Commands.Length > 0)
+            .ToDictionary();
+
+    /// <summary>Every command of a section succeeds, and answers as shown. Returns all output.</summary>
+    public static async Task<string> TypeAsync(this Shell shell, string title)
+    {
+        ShownCommand[] commands = Sections[title];
+
+        // What runs in the background has a terminal of its own, and what curl says of its progress has none.
+        string output = await shell.RunAsync("curl() { command curl --no-progress-meter \"$@\"; }\n" + string.Concat(
+            from command in commands
+            let line = command.Line.EndsWith('&') ? $"{{ {command.Line} }} &>/run/terminal" : command.Line
+            select $"printf '\\n{Mark}\\n'\n{line}\n"));
+        string[] answers = output.Split($"\n{Mark}")[1..];
+        for (int i = 0; i < commands.Length; i++) commands[i].ShouldHaveAnswered(answers[i]);
+        return output;
+    }
+}

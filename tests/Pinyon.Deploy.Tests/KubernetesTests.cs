@@ -1,0 +1,91 @@
+using System.Text.Json.Nodes;
+
+namespace Pinyon.Deploy.Tests;
+
+/// <summary>The chart and the manifests: a real API server takes them, and podman runs the pods that it has stored.
+/// </summary>
+[Collection(Engine.InTurn)]
+public sealed class KubernetesTests(Engine engine)
+{
+    private const string Template = "helm template pinyon deploy/helm/pinyon --kube-version 1.30.0";
+
+    private static readonly string[] Probes = ["startupProbe", "readinessProbe", "livenessProbe"];
+
+    [Fact]
+    public async Task Manifests_AreWhatTheChartInstallsByDefault()
+    {
+        Shell.Needs("helm");
+
+        await Shell.Local.RunAsync($"""
+            helm lint --strict deploy/helm/pinyon
+            {Template} | grep -vE '^(#|$)' | diff - <(grep -v '^#' deploy/kubernetes/pinyon.yaml)
+            """);
+    }
+
+    [Theory]
+    [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
+    [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
+    [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
+    [InlineData("--set handoffSeconds=100", "terminationGracePeriodSeconds: 115")]
+    [InlineData("--set settings.handoff-time=100s || true", "settings.handoff-time is set by the chart")]
+    public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
+    {
+        Shell.Needs("helm");
+
+        (await Shell.Local.RunAsync($"{Template} {flags}")).ShouldContain(expected);
+    }
+
+    [Fact]
+    public async Task Page_EveryCommand_InstallsPodsThatFormAClusterAndHandOver()
+    {
+        Shell shell = await engine.EnterAsync("helm", "kubectl", "kube-apiserver", "etcd", "openssl", "curl");
+        await shell.RunAsync("tests/containers/kubernetes.sh; podman network create --subnet 10.77.0.0/24 pods");
+
+        (await shell.TypeAsync("Kubernetes")).ShouldNotContain("Warning");
+        await shell.RunAsync($"""
+            {Template} --set 'filesSecretName=f,nodeSelector.a=b,tolerations[0].key=k,imagePullSecrets[0].name=n' |
+                kubectl apply --dry-run=server --warnings-as-errors -f -
+            """);
+
+        JsonNode set = JsonNode.Parse(await shell.RunAsync("kubectl get statefulset cache -o json"))!["spec"]!;
+        string service = $"kubectl get service {set["serviceName"]} -o jsonpath={{.spec.clusterIP}}";
+        (await shell.RunAsync(service)).ShouldBe("None");
+        for (int number = 0; number < 3; number++) await StartPodAsync(shell, set, number);
+
+        // Two of three leave, so a replica alone would not save the entries.
+        string found = await shell.RunAsync("""
+            for i in 0 1 2; do until curl -s 10.77.0.1$i:8000/healthz | grep -q '"members":3'; do sleep 0.2; done; done
+            curl -fs 10.77.0.10:8000 -d "{$(seq -s , -f '"%g": "kept"' 100)}"
+            for pod in cache-2 cache-1; do podman stop --time 40 $pod >/dev/null; test "$(podman wait $pod)" = 0; done
+            curl -s '10.77.0.10:8000/[1-100]' | grep -o kept | wc -l
+            """);
+        found.ShouldBe("100");
+    }
+
+    /// <summary>Does what a kubelet does with the template: its secret, its environment and its probes.</summary>
+    private static async Task StartPodAsync(Shell shell, JsonNode set, int number)
+    {
+        JsonNode pod = set["template"]!["spec"]!;
+        JsonNode container = pod["containers"]![0]!;
+        JsonNode secret = pod["volumes"]![0]!["secret"]!;
+        string mode = Convert.ToString((int)secret["defaultMode"]!, 8);
+        IEnumerable<string> environment = container["env"]!.AsArray()
+            .Select(variable => Shell.Quote($"--env={variable!["name"]}={variable["value"]}"));
+        IEnumerable<string> probes =
+            from probe in Probes
+            let get = container[probe]!["httpGet"]!
+            let port = container["ports"]!.AsArray().Single(port => $"{port!["name"]}" == $"{get["port"]}")!
+            select $"{get["scheme"]}://10.77.0.1{number}:{port["containerPort"]}{get["path"]}";
+
+        await shell.RunAsync($$"""
+            name=cache-{{number}} group={{pod["securityContext"]!["fsGroup"]}}
+            kubectl get secret {{secret["secretName"]}} -o jsonpath={.data.secret} | base64 -d |
+                install -D -g $group -m {{mode}} /dev/stdin /run/$name/secret
+            podman run --detach --name $name --hostname $name --read-only --cap-drop ALL --group-add $group \
+                --network pods --ip 10.77.0.1{{number}} --network-alias {{set["serviceName"]}} --dns-option timeout:1 \
+                --volume /run/$name:{{container["volumeMounts"]![0]!["mountPath"]}}:ro \
+                {{string.Join(' ', environment)}} built
+            until curl -fs --fail-early {{string.Join(' ', probes)}}; do podman logs $name; sleep 0.3; done
+            """);
+    }
+}

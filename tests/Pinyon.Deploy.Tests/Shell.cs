@@ -1,0 +1,50 @@
+namespace Pinyon.Deploy.Tests;
+
+/// <summary>Runs scripts of bash in the root of the repository.</summary>
+/// <param name="before">The command that starts bash elsewhere, such as in a container.</param>
+/// <param name="preparation">What runs before each script.</param>
+internal sealed class Shell(string[] before, string preparation)
+{
+    public static string Root { get; } = FindRoot(AppContext.BaseDirectory);
+
+    /// <summary>On this machine, without the variables that the runner has set for its own build.</summary>
+    public static Shell Local { get; } =
+        new([], $"unset MSBuildExtensionsPath MSBuildSDKsPath MSBUILD_EXE_PATH; cd {Quote(Root)}");
+
+    public static string Quote(string word) => $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+
+    /// <summary>Skips the test unless these programs are installed.</summary>
+    public static void Needs(params string[] programs)
+    {
+        string[] path = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator);
+        string[] missing = [.. programs.Where(name => !path.Any(folder => File.Exists(Path.Combine(folder, name))))];
+        Assert.SkipWhen(missing.Length > 0, $"Not installed: {string.Join(", ", missing)}");
+    }
+
+    /// <summary>A shell in a container of this one's engine, where the user is root already.</summary>
+    public Shell In(string container) => new(
+        [.. before, "bash", "-c", $"{preparation}; exec podman exec {container} \"$@\"", "-"], "sudo() { \"$@\"; }");
+
+    public RunningProcess Start(string script)
+    {
+        string[] words = [.. before, "bash", "-euo", "pipefail", "-c", $"exec 2>&1; {preparation}\n{script}"];
+        return RunningProcess.Start(words[0], words[1..]);
+    }
+
+    /// <summary>Returns the output; the test fails with it if any command fails.</summary>
+    public async Task<string> RunAsync(string script, int minutes = 2)
+    {
+        await using RunningProcess process = Start(script);
+        process.Patience = TimeSpan.FromMinutes(minutes);
+        Task<int> exit = process.ExitAsync(CancellationToken.None);
+        await Task.WhenAny(exit);
+        if (exit.IsCanceled) Assert.Fail($"{script}\n--- did not end:\n{process.Output}");
+        (await exit).ShouldBe(0, $"{script}\n--- failed:\n{process.Output}");
+        return process.Output;
+    }
+
+    private static string FindRoot(string directory) =>
+        File.Exists(Path.Combine(directory, "Pinyon.slnx"))
+            ? directory
+            : FindRoot(Path.GetDirectoryName(directory.TrimEnd('/'))!);
+}

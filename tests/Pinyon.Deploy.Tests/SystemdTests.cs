@@ -1,0 +1,90 @@
+using System.Net.Sockets;
+using System.Text;
+
+namespace Pinyon.Deploy.Tests;
+
+/// <summary>The unit under a real systemd, and what a node sends to its socket.</summary>
+[Collection(Engine.InTurn)]
+public sealed class SystemdTests(Engine engine)
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Page_EveryCommand_InstallsAConfinedServiceThatIsRestartedWhenItHangs()
+    {
+        Shell outside = await engine.EnterAsync("systemd-analyze", "openssl");
+        await outside.RunAsync("tests/containers/systemd.sh");
+        Shell shell = outside.In("systemd");
+
+        await shell.TypeAsync("systemd");
+
+        (await shell.RunAsync("systemd-analyze verify pinyon.service")).ShouldBeEmpty();
+        await shell.RunAsync("systemd-analyze security --offline=true --threshold=20 deploy/systemd/pinyon.service");
+        string status = await shell.RunAsync("cat /proc/$(systemctl show -P MainPID pinyon)/{status,mountinfo}");
+        status.ShouldNotContain("Uid:\t0");
+        status.ShouldContain("CapBnd:\t0000000000000000");
+        status.ShouldContain(" / / ro,");
+
+        string log = await shell.RunAsync("""
+            sed -i 's/^WatchdogSec=.*/WatchdogSec=2/' /etc/systemd/system/pinyon.service
+            systemctl daemon-reload
+            systemctl restart pinyon
+            systemctl kill --signal STOP pinyon
+            until [[ $(systemctl show -P NRestarts pinyon) != 0 ]] && pinyon-server --health; do sleep 0.3; done
+            systemctl stop pinyon
+            journalctl --sync
+            journalctl
+            """);
+        log.ShouldContain("Watchdog timeout");
+        log.ShouldContain("has stopped.");
+    }
+
+    [Fact]
+    public async Task Node_WithANotifySocket_SaysThatItIsReadyAliveAndStopping()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has abstract sockets.");
+        string name = $"pinyon-{Guid.NewGuid()}";
+        using var systemd = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+        systemd.Bind(new UnixDomainSocketEndPoint($"\0{name}"));
+        int port = Ports.Next();
+        await using RunningProcess node = Start($"@{name}", port);
+
+        await ReceiveAsync(systemd, "READY=1");
+        Ports.IsFree(port).ShouldBeFalse();
+        for (int i = 0; i < 3; i++) await ReceiveAsync(systemd, "WATCHDOG=1");
+        Signals.SendTerminate(node.Id);
+
+        await ReceiveAsync(systemd, "STOPPING=1");
+        (await node.ExitAsync(Cancellation)).ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Node_WithANotifySocketThatIsGone_WarnsOnceAndServes()
+    {
+        await using RunningProcess node = Start("/no/such/socket", Ports.Next());
+
+        await node.LineAsync("is ready", Cancellation);
+        Signals.SendTerminate(node.Id);
+
+        (await node.ExitAsync(Cancellation)).ShouldBe(0);
+        node.Output.AsSpan().Count("systemd cannot be notified at /no/such/socket").ShouldBe(1);
+    }
+
+    private static RunningProcess Start(string socket, int port) => RunningProcess.Start("env", [
+        $"NOTIFY_SOCKET={socket}", "WATCHDOG_USEC=600000", .. ServerNode.Command,
+        "--http", $"{port}", "--peer-listen", $"{Ports.Next()}", "--memory", "16MB",
+    ]);
+
+    private static async Task ReceiveAsync(Socket socket, string state)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        byte[] buffer = new byte[256];
+        while (true)
+        {
+            int length = await socket.ReceiveAsync(buffer, limit.Token);
+            string said = Encoding.ASCII.GetString(buffer, 0, length);
+            if (said == state) return;
+            said.ShouldBe("WATCHDOG=1");
+        }
+    }
+}

@@ -1,0 +1,55 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore;
+
+namespace Pinyon.Etcd.Tests;
+
+/// <summary>Applications that find each other through a real etcd.</summary>
+public sealed class UseEtcdTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task UseEtcd_InCodeAndInConfiguration_FormsACluster()
+    {
+        await using EtcdServer etcd = await EtcdServer.StartAsync();
+        using IHost a = Build("a", [$"{etcd.Endpoint}"]), b = Build("b", [], $"Pinyon:Etcd:Endpoints={etcd.Endpoint}");
+
+        await a.StartAsync(Token);
+        await b.StartAsync(Token);
+
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while (NodeOf(a).Members.Length < 2 || NodeOf(b).Members.Length < 2)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
+        }
+
+        NodeOf(a).Ring.ShouldBe(NodeOf(b).Ring);
+    }
+
+    [Fact]
+    public async Task Start_WrongSettings_NamesAllOfThem()
+    {
+        using IHost host = Build(
+            "a", ["etcd:2379", "http://localhost:1"], "Pinyon:Etcd:LeaseTime=00:00:01", "Pinyon:Etcd:Key=a");
+
+        (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Failures.ShouldBe(
+        [
+            "Pinyon:Etcd:Key is not known; there is Endpoints, LeaseTime, AuthorityFile, CertificateFile, KeyFile.",
+            "Etcd: 'etcd:2379' is not an address like http://10.0.0.5:2379.",
+            "Etcd: LeaseTime must be 2 s to 1 h, and is 00:00:01.",
+        ]);
+    }
+
+    private static PinyonNode NodeOf(IHost host) => host.Services.GetRequiredService<PinyonNode>();
+
+    private static IHost Build(string name, string[] endpoints, params string[] settings)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddCommandLine([$"Pinyon:PeerEndPoint=127.0.0.1:{Ports.Next()}", .. settings]);
+        builder.AddPinyon(options => options.Name = name).UseEtcd(endpoints);
+        return builder.Build();
+    }
+}

@@ -1,0 +1,106 @@
+using Pinyon.Server.Configuration;
+
+namespace Pinyon.Server.Tests.Configuration;
+
+public sealed class AliasesTests : IDisposable
+{
+    private readonly Scene _scene = new();
+
+    public void Dispose() => _scene.Dispose();
+
+    [Theory]
+    [InlineData("-regport 0", "LRUcache",
+        "--name 127.0.0.1-8080 --http 127.0.0.1:8080 --peer-listen 127.0.0.1:7980 --root-api documents")]
+    [InlineData("-ip=10.0.0.7 -port=8002 --regport=8001 --name a", "LRUcache",
+        "--http 10.0.0.7:8002 --peer-listen 10.0.0.7:7902 --insecure-peers --root-api documents --join 10.0.0.7:7901")]
+    [InlineData("-ip ::1 --root-api sdcs", "LRUcache", "--name __1-8080 --http [::1]:8080 --peer-listen [::1]:7980")]
+    [InlineData("-api -port=8003 --name a", "GeeCache",
+        "--http 127.0.0.1:8003 --peer-listen 127.0.0.1:7903 --root-api documents --demo --api-port 9999 "
+        + "--join 127.0.0.1:7901,127.0.0.1:7902,127.0.0.1:7903")]
+    [InlineData("--address localhost --port 8001", "the Python cache",
+        "--name 127.0.0.1-8001 --http 127.0.0.1:8001 --peer-listen 127.0.0.1:7901")]
+    [InlineData("-name svc1 -peer svc1,svc2", "springcache",
+        "--http 0.0.0.0:9999 --peer-listen 0.0.0.0:8888 --advertise 10.0.0.7:8888 --insecure-peers "
+        + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s'")]
+    public void Flags_OfAnotherCache_StandForSettings(string flags, string cache, string settings) =>
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' ')).Translation
+            .ShouldBe($"The flags of {cache} stand for: {settings}");
+
+    [Fact]
+    public void Flags_OfPinyonAlone_AreLeftAsTheyAre() =>
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf("--name", "a", "--etcd", "localhost:2379").Translation
+            .ShouldBeNull();
+
+    [Theory]
+    [InlineData("--peer svc1", "--name is required.")]
+    [InlineData("--name svc1 --etcd a:1 --port 8888", "--peer is required.")]
+    [InlineData("--name svc1 --peer svc10,svc2", "--peers must contains svc1.")]
+    [InlineData("--name svc1 --peer svc1 -regport=9000", "--regport is not a flag of springcache;")]
+    [InlineData("-port=80", "--port must be from 101 to 65535, not 80.")]
+    [InlineData("-regport=80", "--regport must be 0 or above 100, not 80.")]
+    [InlineData("-ip=pine", "--ip takes an IP address such as 127.0.0.1, not 'pine'.")]
+    [InlineData("-ip=10.0.0.7 --insecure-peers off", "--peer-listen (from the flags of LRUcache) is 10.0.0.7:7980, ")]
+    [InlineData("-ip=10.0.0.7 --peer-listen 10.0.0.7:1", "--peer-listen is 10.0.0.7:1, where non-members")]
+    [InlineData("--peer 10.0.0.7:1", "--peer-listen (given as --peer) is 10.0.0.7:1, where non-members")]
+    [InlineData("--replicas 1", "--replicas counts the virtual nodes of the Python cache")]
+    [InlineData("--api-port 8080", "--http (default) and --api-port both take port 8080;")]
+    [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
+    [InlineData("--basepath /", "--basepath takes a path of letters")]
+    public void Flags_ThatCannotWork_AreOneSentence(string flags, string fault) =>
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").FaultsOf(flags.Split(' ')).ShouldHaveSingleItem()
+            .ShouldStartWith(fault);
+
+    [Fact]
+    public void Springcache_WithoutItsVariable_AsksForIt() =>
+        _scene.FaultsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
+            .ShouldStartWith("please set env IP_ADDRESS");
+
+    [Fact]
+    public void Alias_AgainstAnotherSource_IsAsStrongAsItsOwn()
+    {
+        _scene.WithVariable("PINYON__HTTP", "1000").WithVariable("PINYON__NAME", "jay");
+
+        ServerOptions options = _scene.OptionsOf("-port=9000");
+
+        (options.Http.Port, options.Name).ShouldBe((9000, "jay"));
+        _scene.OptionsOf("-regport=0").Http.Port.ShouldBe(1000);
+        _scene.OptionsOf("-port=9000", "--http", "2000").Http.Port.ShouldBe(2000);
+    }
+
+    [Fact]
+    public void Address_BeyondLoopbackWithASecret_IsNotOpenToStrangers() =>
+        _scene.WithFile("secret", new string('a', 64)).OptionsOf("-ip=10.0.0.7", "--peer-secret-file", "secret")
+            .PeerSecurity.IsInsecure.ShouldBeFalse();
+
+    [Theory]
+    [InlineData("--tokens", "tokens")]
+    [InlineData("--http", "127.0.0.1:8080")]
+    public void Address_BeyondLoopbackWhereClientsAreKeptOut_NeedsASecret(string flag, string value) =>
+        _scene.WithFile("tokens", _scene.Read("--new-token", "a:read").Text!).FaultsOf("-ip=10.0.0.7", flag, value)
+            .ShouldHaveSingleItem().ShouldContain("give all members --peer-secret-file");
+
+    [Fact]
+    public void Springcache_InAnImageThatSetsAnotherPort_HasItsOwn() =>
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").WithVariable("PINYON__HTTP", "0.0.0.0:8000")
+            .OptionsOf("--name", "a", "--peer", "a").Http.Port.ShouldBe(9999);
+
+    [Fact]
+    public void Address_ThatStandsForAll_LeavesTheNodeTheNameOfItsMachine() =>
+        _scene.OptionsOf("--address", "0.0.0.0").Name.ShouldBe("host7-8080");
+
+    [Fact]
+    public void Peer_WithTheOwnNameInDigits_IsNoPort() =>
+        _scene.WithVariable("IP_ADDRESS", "::1").OptionsOf("--name", "1", "--peer", "1").Peer.Port.ShouldBe(8888);
+
+    [Theory]
+    [InlineData("7000")]
+    [InlineData("127.0.0.1:7000")]
+    public void Peer_WithAnAddress_StillWorksAndIsDeprecated(string address)
+    {
+        ServerOptions options = _scene.OptionsOf("--peer", address);
+
+        options.Peer.Port.ShouldBe(7000);
+        options.Warnings.ShouldBe(["--peer with an address is deprecated: its name is now --peer-listen."]);
+        _scene.WithVariable("PINYON__PEER", address).OptionsOf().Peer.Port.ShouldBe(7000);
+    }
+}

@@ -1,0 +1,71 @@
+using Pinyon.Server.Access;
+using Pinyon.Server.Configuration;
+
+namespace Pinyon.Server.Tests.Configuration;
+
+/// <summary>What lets a node in a container do without a shell: its address, its secret and its health check.</summary>
+public sealed class ContainerSettingsTests
+{
+    [Theory]
+    [InlineData("--peer-listen 0.0.0.0:1", "10.0.0.5:1")]
+    [InlineData("--peer-listen 0.0.0.0:1 --dns members:1", "10.0.0.5:1")]
+    [InlineData("--peer-listen [::]:1", "[fd00::5]:1")]
+    [InlineData("--peer-listen 0.0.0.0:1 --advertise a:2", "a:2")]
+    [InlineData("--peer-listen 0.0.0.0:1 --static host7=a:1", "a:1")]
+    [InlineData("--peer-listen 1", "127.0.0.1:1")]
+    public void Advertise_MachineWithOneAddress_IsThatUnlessAnotherIsGiven(string flags, string expected)
+    {
+        using var scene = new Scene { Addresses = ["127.0.0.1", "::1", "fe80::5", "fd00::5", "10.0.0.5"] };
+
+        $"{scene.OptionsOf([.. flags.Split(' '), "--insecure-peers"]).Advertise}".ShouldBe(expected);
+    }
+
+    [Fact]
+    public void Advertise_MachineWithTwoAddresses_IsNotGuessed() =>
+        new Scene { Addresses = ["10.0.0.5", "172.17.0.1"] }.FaultsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
+            .ShouldHaveSingleItem().ShouldEndWith("with --advertise.");
+
+    [Theory]
+    [InlineData("--health", "http://127.0.0.1:8000/healthz")]
+    [InlineData("--health --http [::]:1 --http-cert node.pem", "https://[::1]:1/healthz")]
+    public void Health_WhileTheNodeHasItsPorts_AsksWhereItListens(string flags, string expected)
+    {
+        using Scene scene = new Scene { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
+
+        ConfigurationResult result = scene.Read(flags.Split(' '));
+
+        result.Health.ShouldBe(new Uri(expected));
+    }
+
+    [Theory]
+    [InlineData("--health --http x", "--http ")]
+    [InlineData("--make-secret", "--make-secret needs --peer-secret-file too.")]
+    [InlineData("--make-secret --peer-secret-file secret", "--make-secret cannot write the secret: ")]
+    public void Flags_ThatCannotWork_AreRefused(string flags, string beginning) =>
+        new Scene().FaultsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
+
+    [Fact]
+    public async Task Secret_MadeByManyAtOnce_IsTheSameForAllAndPrivate()
+    {
+        const int Members = 8;
+        using Scene scene = new Scene().WithFile("other", "");
+        using var start = new Barrier(Members);
+        string path = Path.Combine(scene.Directory, "secret");
+
+        string[] read = await Task.WhenAll(Enumerable.Range(0, Members).Select(_ => Task.Factory.StartNew(
+            MakeAndRead, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+        scene.OptionsOf("--make-secret", "--peer-secret-file", "secret");
+
+        read.Distinct().ShouldBe([await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken)]);
+        Directory.GetFiles(scene.Directory, "secret*").ShouldBe([path]);
+        if (OperatingSystem.IsWindows()) return;
+        File.GetUnixFileMode(path).ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+
+        string MakeAndRead()
+        {
+            start.SignalAndWait(TestContext.Current.CancellationToken);
+            NewSecret.WriteIfMissing(path).ShouldBeNull();
+            return File.ReadAllText(path);
+        }
+    }
+}

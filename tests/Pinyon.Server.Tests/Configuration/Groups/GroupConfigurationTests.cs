@@ -1,0 +1,121 @@
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Groups;
+using Pinyon.Store.Eviction;
+
+namespace Pinyon.Server.Tests.Configuration.Groups;
+
+public sealed class GroupConfigurationTests
+{
+    [Fact]
+    public void Words_EveryOptionThatNeedsNoCode_HasOne() =>
+        typeof(GroupOptions).GetProperties().Select(option => option.Name)
+            .Except(GroupWords.All.Select(word => word.Option))
+            .ShouldBe([nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)]);
+
+    [Fact]
+    public void Words_DocumentedDefaults_AreTheRealOnes()
+    {
+        var plain = new GroupSetting(new GroupOptions { Name = "a" });
+        foreach (GroupWord word in GroupWords.All.Where(word => word.Default is not null))
+        {
+            word.Take(plain, word.Default!).Problems.ShouldBeEmpty();
+            word.Take(plain, word.Default!).Value.ShouldBe(plain, word.Name);
+        }
+    }
+
+    [Theory]
+    [InlineData("c.json", "\uFEFF{\"Groups\": #}", "--config", "c.json")]
+    [InlineData("appsettings.json", """{"pinyon": {"groups": #}, "Groups": {"of": "another program"}}""")]
+    public void Read_GroupsAsObjects_AreTheSameAsTheList(string file, string frame, params string[] flags)
+    {
+        using Scene scene = new Scene().WithFile(file, frame.Replace("#", """
+            { "z:1": {"Ttl": "1m", "MaxEntries": 7, "hot": false, "hot_reads": 2.5, "Idle": null,}, // a comment
+              "a": {} }
+            """, StringComparison.Ordinal));
+        GroupOptions[] groups = [.. scene.OptionsOf(flags).Groups.Select(group => group.Options)];
+
+        groups.ShouldBe(
+            GroupList.Parse("z:1;ttl=1m;max-entries=7;hot=off;hot-reads=2.5,a").Value.Select(group => group.Options));
+        (groups[0].MaxEntries, groups[0].HotReadsPerSecond).ShouldBe((7, 2.5));
+    }
+
+    [Fact]
+    public void Read_ManyMistakesInAFile_NamesThemAll()
+    {
+        using Scene scene = new Scene().WithFile("c.json", """
+            {"Groups": {
+              "a": {"MaxEntrys": 1, "TimeToLive": "1s", "Idle": [1], "Replicas": 9, "OldTime": "1s"},
+              "b": "file:.",
+              "c": {"From": "postgres"}}}
+            """);
+        string[] problems =
+        [
+            "'a') has no word MaxEntrys; did you mean max-entries?",
+            "'a') has no word TimeToLive; did you mean ttl?",
+            "'a') Idle takes one value, not several.",
+            "'a') replicas must be 0 to 3, and is 9.",
+            """'b') takes an object such as {"Ttl": "60s"}.""",
+            "'c') needs exactly one of connection, connection-file and connection-env.",
+            "'c') needs a query.",
+            "'a') old-time needs eviction=midpoint-lru.",
+        ];
+
+        scene.FaultsOf("--config", "c.json")
+            .ShouldBe(problems.Select(problem => $"--groups (Groups in c.json) (group {problem}"));
+    }
+
+    [Theory]
+    [InlineData("a=postgres;connection=Host=h;Password='x;secret'")]
+    [InlineData("a=postgres://jay:x;secret@h/db")]
+    [InlineData("a=http://jay:secret@h/{key}")]
+    [InlineData("""{"a": {"From": "mysql://jay:secret@h"}}""")]
+    [InlineData("""{"a": {"From": "mysql", "Query": "@key", "Connection": "Password=x;secret=1"}}""")]
+    [InlineData("""{"a": {"From": "mysql", "Query": "@key", "Connection": "Port=1 Password=secret"}}""")]
+    [InlineData("""{"a": {"From": "postgres", "Query": "@key", "Connection": "postgres://jay:secret@h?a=b"}}""")]
+    [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionFile": "Password=secret"}}""")]
+    [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionEnv": "Password=secret"}}""")]
+    public void Read_MistakeNearAPassword_DoesNotRepeatIt(string groups) =>
+        new Scene().FaultsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
+
+    [Fact]
+    public void Read_SqlGroup_TakesItsDescriptorsFromClients()
+    {
+        using var scene = new Scene { MaxDescriptors = 4096 };
+        const string Groups = """{"a": {"From": "mysql", "Query": "SELECT @key", "Connection": "Password=secret"}}""";
+
+        ServerOptions options = scene.OptionsOf("--groups", Groups);
+
+        options.MaxConnections.ShouldBe(scene.OptionsOf().MaxConnections - (3 * 16));
+        options.Groups[0].ToString().ShouldNotContain("secret");
+    }
+
+    [Fact]
+    public void Read_Policy_IsThatOfGroupsThatNameNone()
+    {
+        ServerOptions options = new Scene().OptionsOf(
+            "--policy", "midpoint-lru", "--old-share", "50%", "--old-time", "0s", "--demo",
+            "--groups", "a;eviction=w-tinylfu,b;old-share=37;old-time=2s");
+        using var groups = new ServerGroups(options, TimeProvider.System);
+
+        groups.All.Where(group => group.Eviction == EvictionPolicyKind.MidpointLru)
+            .Select(group => (group.Name, group.MidpointOldPercent, group.MidpointOldTime.Seconds))
+            .ShouldBe([("default", 50, 0), ("b", 37, 2), ("scores", 50, 0)]);
+    }
+
+    [Theory]
+    [InlineData("--old-time 2s", "--old-time needs --policy midpoint-lru.")]
+    [InlineData("--policy midpoint-lru --old-share 96", "--old-share must be from 5 to 95, not 96.")]
+    [InlineData("--policy x --old-share 9", "--policy takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
+    public void Read_WrongPolicy_IsOneSentence(string line, string sentence) =>
+        new Scene().FaultsOf(line.Split(' ')).ShouldBe([sentence]);
+
+    [Fact]
+    public void Read_CheckBesideANode_NeedsNeitherItsPortsNorItsMemory()
+    {
+        using var scene = new Scene { Probe = _ => "is taken" };
+
+        scene.FaultsOf("--memory", "6GB").Length.ShouldBe(3);
+        scene.FaultsOf("--memory", "6GB", "--check").ShouldBeEmpty();
+        scene.FaultsOf("--memory", "9GB", "--check").ShouldHaveSingleItem();
+    }
+}

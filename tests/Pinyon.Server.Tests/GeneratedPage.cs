@@ -1,0 +1,27 @@
+namespace Pinyon.Server.Tests;
+
+/// <summary>Pages under docs/ that are made from the code, whole or in part.</summary>
+internal static class GeneratedPage
+{
+    /// <param name="page">Its path under docs/.</param>
+    /// <param name="make">Makes what it should be of what it is.</param>
+    public static void ShouldBeCurrent(string page, Func<string, string> make)
+    {
+        string path = Path.Combine(Root(), "docs", page);
+        string made = make(File.ReadAllText(path));
+        if (Environment.GetEnvironmentVariable("PINYON_APPROVE") is "1") File.WriteAllText(path, made);
+
+        File.ReadAllText(path).ShouldBe(made, "run this test with PINYON_APPROVE=1 to write the page anew");
+    }
+
+    private static string Root()
+    {
+        string? directory = AppContext.BaseDirectory;
+        while (directory is not null && !File.Exists(Path.Combine(directory, "Pinyon.slnx")))
+        {
+            directory = Path.GetDirectoryName(directory);
+        }
+
+        return directory.ShouldNotBeNull("the tests run inside the repository");
+    }
+}

@@ -1,0 +1,311 @@
+using System.Data.Common;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using Microsoft.Data.Sqlite;
+using MySqlConnector;
+using Pinyon.Server.Configuration.Groups;
+using Pinyon.Server.Loaders.Sql;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Server.Tests.Loaders;
+
+/// <summary>The same promises with real SQLite, PostgreSQL and MariaDB.</summary>
+public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassFixture<SqlLoaderTests.Databases>
+{
+    private const string ByKey = "SELECT v FROM t WHERE k = @key";
+    private const string Endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
+    public static TheoryData<string> Kinds => ["sqlite", "postgres", "mariadb"];
+
+    public static TheoryData<string> Servers => ["postgres", "mariadb"];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task Load_Keys_AreParametersAndFindTheirRows(string kind)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, ByKey + " -- a comment");
+
+        (await TextAsync(loader, "Tom")).ShouldBe("630");
+        (await TextAsync(loader, "empty")).ShouldBe("");
+        (await TextAsync(loader, "松 's")).ShouldBe("松子");
+        (await TextAsync(loader, "twice")).ShouldBe("Failed: The query returned more than one row for the key.");
+        CacheKey[] missing = ["none", "null", "' OR ''='", "\\' OR 1=1 -- ", "Tom\0", new(new byte[] { 0xFF })];
+        foreach (CacheKey key in missing) (await TextAsync(loader, key)).ShouldBe("NotFound: ", $"{key}");
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task Load_Numbers_AreKeysAndValuesAsText(string kind)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, "SELECT id * -1.5 FROM t WHERE id = @key");
+
+        (await TextAsync(loader, "3")).ShouldBe("-4.5");
+        (await TextAsync(loader, "three")).ShouldBe("NotFound: ");
+        (await TextAsync(loader, new string('9', 30))).ShouldBe("NotFound: ");
+    }
+
+    [Theory]
+    [InlineData("sqlite", "x'00FF80'", "\0\u00FF\u0080")]
+    [InlineData("postgres", "'\\x00FF80'::bytea", "\0\u00FF\u0080")]
+    [InlineData("mariadb", "x'00FF80'", "\0\u00FF\u0080")]
+    [InlineData("sqlite", "9007199254740993", "9007199254740993")]
+    [InlineData("postgres", "DATE '2020-02-29'", "2020-02-29")]
+    [InlineData("mariadb", "DATE '2020-02-29'", "2020-02-29")]
+    [InlineData("postgres", "ARRAY[id, 2]", "{1,2}")]
+    [InlineData("postgres", "jsonb_build_object('id', id)", """{"id": 1}""")]
+    [InlineData("mariadb", "json_object('id', id)", """{"id": 1}""")]
+    public async Task Load_OtherTypes_AreBytesOrTheTextOfTheDatabase(string kind, string column, string bytes)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, $"SELECT {column} FROM t WHERE k = @key");
+
+        LoadResult result = await LoadAsync(loader, "Tom", Cancellation);
+
+        Encoding.Latin1.GetString(result.Bytes.Span).ShouldBe(bytes, result.Message);
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task Load_WrongQueries_FailWithTheReasonAndChangeNothing(string kind)
+    {
+        (await OnceAsync(kind, "SELECT v FROM gone WHERE k = @key")).ShouldMatch("^Failed: The query failed: .*gone");
+        (await OnceAsync(kind, "SELECT k, v FROM t WHERE k = @key")).ShouldContain("must return one column");
+        (await OnceAsync(kind, "SELECT k, v FROM t WHERE v = @key")).ShouldContain("must return one column");
+        (await OnceAsync(kind, "DELETE FROM t WHERE k = @key RETURNING v")).ShouldContain("syntax");
+        (await OnceAsync(kind, ByKey + "; DELETE FROM t")).ShouldContain("syntax");
+        (await OnceAsync(kind, ByKey)).ShouldBe("630");
+    }
+
+    [Theory]
+    [InlineData("sqlite", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
+    [InlineData("postgres", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
+    [InlineData("mariadb", "SELECT seq FROM seq_1_to_9000000000000 WHERE @key <> ''")]
+    public async Task Load_RowsWithoutEnd_FailsAtTheSecond(string kind, string query) =>
+        (await OnceAsync(kind, query)).ShouldBe("Failed: The query returned more than one row for the key.");
+
+    [Theory]
+    [InlineData("sqlite", "SELECT zeroblob(@key)")]
+    [InlineData("postgres", "SELECT repeat('x', @key)")]
+    [InlineData("postgres", "SELECT repeat('x', @key)::bytea")]
+    [InlineData("mariadb", "SELECT repeat('x', @key)")]
+    public async Task Load_HugeValue_FailsAtTheLimit(string kind, string query)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, query);
+
+        (await TextAsync(loader, "101")).ShouldBe("Failed: The query's value has more than 100 bytes (max-load).");
+        (await TextAsync(loader, "5000000")).ShouldBe("Failed: The query's value has more than 100 bytes (max-load).");
+        (await TextAsync(loader, "100")).Length.ShouldBe(100);
+    }
+
+    [Theory]
+    [InlineData("postgres", "pg_sleep", "pg_stat_activity WHERE wait_event = @key", "PgSleep")]
+    [InlineData("mariadb", "sleep", "information_schema.processlist WHERE state = @key", "User sleep")]
+    public async Task Load_QueryHangs_IsCancelledAtTheServer(string kind, string sleep, string sleepers, string state)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, $"SELECT {sleep}(@key)");
+        using SqlLoader count = await LoaderAsync(kind, $"SELECT count(*) FROM {sleepers}");
+        using var call = new CancellationTokenSource();
+        Task<LoadResult> load = LoadAsync(loader, "1000", call.Token);
+        while (await TextAsync(count, state) != "1") load.IsCompleted.ShouldBeFalse();
+
+        await call.CancelAsync();
+
+        await Should.ThrowAsync<OperationCanceledException>(load);
+        (await TextAsync(count, state)).ShouldBe("0");
+        (await LoadAsync(loader, "0", Cancellation)).Kind.ShouldBe(LoadKind.Found);
+    }
+
+    [Fact]
+    public async Task Load_SqliteComputesWithoutEnd_GivesItsThreadBackWhenCancelled()
+    {
+        using SqlLoader loader = await LoaderAsync("sqlite", $"{Endless} SELECT max(i) FROM n, t WHERE k = @key");
+        await using SqliteConnection writer = await WriterAsync();
+        using var call = new CancellationTokenSource();
+        Task<LoadResult> load = LoadAsync(loader, "Tom", call.Token);
+        while (Execute(writer, "BEGIN EXCLUSIVE; COMMIT"))
+        {
+            load.IsCompleted.ShouldBeFalse();
+            await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System, Cancellation);
+        }
+
+        await call.CancelAsync();
+
+        await Should.ThrowAsync<OperationCanceledException>(load);
+        Execute(writer, "BEGIN EXCLUSIVE; COMMIT").ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Load_SqliteStaysLocked_Fails()
+    {
+        using SqlLoader loader = await LoaderAsync("sqlite", ByKey);
+        await using SqliteConnection writer = await WriterAsync();
+        Execute(writer, "BEGIN EXCLUSIVE").ShouldBeTrue();
+
+        (await TextAsync(loader, "Tom")).ShouldContain("database is locked");
+    }
+
+    [Theory]
+    [InlineData("postgres", "SELECT pg_backend_pid() FROM pg_sleep(@key)")]
+    [InlineData("mariadb", "SELECT connection_id() + sleep(@key)")]
+    public async Task Load_ManyAtOnce_ShareTheGroupsConnections(string kind, string query)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, query, text => text + ";Maximum Pool Size=50;Pooling=false");
+
+        string[] connections = await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => TextAsync(loader, "0.02")));
+
+        connections.Select(int.Parse).Distinct().Count().ShouldBeInRange(1, 2);
+    }
+
+    [Fact]
+    public async Task Load_ServerClosedAnIdleConnection_OpensAnother()
+    {
+        using SqlLoader loader = await LoaderAsync("postgres", "SELECT pg_backend_pid() WHERE @key <> ''");
+        using SqlLoader closer = await LoaderAsync("postgres", "SELECT pg_terminate_backend(@key, 20000)");
+        (await TextAsync(closer, await TextAsync(loader, "a"))).ShouldBe("t");
+
+        (await TextAsync(loader, "a")).ShouldMatch(@"^\d+$");
+    }
+
+    [Fact]
+    public async Task Load_ServerClosedAllIdleConnections_OpensAnother()
+    {
+        using SqlLoader loader = await LoaderAsync("mariadb", "SELECT connection_id() + sleep(@key)");
+        HashSet<string> ids = [];
+        while (ids.Count < 2) ids.UnionWith(await Task.WhenAll(TextAsync(loader, "0.1"), TextAsync(loader, "0.1")));
+        await CommandMariaDbAsync(string.Concat(ids.Select(id => $"KILL {id};")));
+
+        (await TextAsync(loader, "0")).ShouldMatch(@"^\d+$");
+    }
+
+    [Fact]
+    public async Task Load_ServerWithoutBackslashEscapes_GetsTheKeyAsItIs()
+    {
+        using SqlLoader loader = await LoaderAsync("mariadb", "SELECT @key");
+        await CommandMariaDbAsync("SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES'");
+
+        string key = await TextAsync(loader, @"a\'b");
+
+        await CommandMariaDbAsync("SET GLOBAL sql_mode = DEFAULT");
+        key.ShouldBe(@"a\'b");
+    }
+
+    [Theory]
+    [InlineData("SELECT v FROM t WHERE k LIKE '%@key%'", false)]
+    [InlineData("SELECT 1 /* @key */ -- @key", false)]
+    [InlineData("SELECT v FROM t WHERE k = 'it''s'||@key||'x'", true)]
+    public void Query_WithTheKeyInQuotesOrComments_HasNoParameter(string query, bool isGood) =>
+        GroupOrigin.Query(query).IsGood.ShouldBe(isGood);
+
+    [Theory]
+    [MemberData(nameof(Servers))]
+    public async Task Load_NetworkFallsSilent_GivesTheConnectionUp(string kind)
+    {
+        using var relay = new TcpListener(IPAddress.Loopback, 0);
+        relay.Start();
+        using SqlLoader loader = await LoaderAsync(
+            kind, ByKey, text => $"{text};Port={((IPEndPoint)relay.LocalEndpoint).Port}", seconds: 1);
+        Task<string> first = TextAsync(loader, "Tom");
+        using TcpClient near = await relay.AcceptTcpClientAsync(Cancellation);
+        using var far = new TcpClient("127.0.0.1", (await databases.GetAsync(kind)).Port);
+        using var cut = new CancellationTokenSource();
+        var copies = Task.WhenAll(
+            near.GetStream().CopyToAsync(far.GetStream(), cut.Token),
+            far.GetStream().CopyToAsync(near.GetStream(), cut.Token));
+        (await first).ShouldBe("630");
+        await cut.CancelAsync();
+        await copies.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        using var call = new CancellationTokenSource();
+        Task<LoadResult> load = LoadAsync(loader, "Tom", call.Token);
+        await near.GetStream().ReadExactlyAsync(new byte[1], Cancellation);
+        await call.CancelAsync().WaitAsync(Patience, Cancellation);
+
+        await Should.ThrowAsync<OperationCanceledException>(load);
+    }
+
+    [Theory]
+    [MemberData(nameof(Servers))]
+    public async Task Load_NoConnection_SaysWhyWithoutThePassword(string kind)
+    {
+        const string Begin = "Failed: The database cannot be opened: ";
+        const string Lost = $" Password={TestDatabase.Password}";   // without its semicolon
+
+        (await WithAsync(";Password=wrong")).ShouldBe(Begin + "it refuses the user or the password.");
+        (await WithAsync($";Username=jay{Lost}")).ShouldBe(Begin + "it refuses the user or the password.");
+        (await WithAsync($";Database=shop{Lost}")).ShouldBe(Begin + "the server has no database of that name.");
+        (await WithAsync($";Port={Ports.Next()}")).ShouldStartWith(Begin + "it is not reachable");
+        (await WithAsync(";sslmode=verifyfull")).ShouldContain("TLS");
+
+        Task<string> WithAsync(string more) => OnceAsync(kind, ByKey, text => text + more);
+    }
+
+    [Fact]
+    public async Task Load_SqliteFileIsMissing_FailsAndMakesNone() =>
+        (await OnceAsync("sqlite", ByKey, file => file + "2"))
+            .ShouldBe("Failed: The database cannot be opened: its file is missing or not readable.");
+
+    private static bool Execute(SqliteConnection writer, string sql) =>
+        SQLitePCL.raw.sqlite3_exec(writer.Handle, sql) == 0;
+
+    private static Task<LoadResult> LoadAsync(SqlLoader loader, CacheKey key, CancellationToken call) =>
+        Task.Run(() => loader.LoadAsync(key, new LoadContext("g", isRefresh: false), call).AsTask(), Cancellation)
+            .WaitAsync(Patience, Cancellation);
+
+    private static async Task<string> TextAsync(SqlLoader loader, CacheKey key)
+    {
+        LoadResult got = await LoadAsync(loader, key, Cancellation);
+        return got.Kind == LoadKind.Found ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Kind}: {got.Message}";
+    }
+
+    private async Task CommandMariaDbAsync(string sql)
+    {
+        await using var server = new MySqlDataSource((await databases.GetAsync("mariadb")).Connection);
+        await using DbCommand command = server.CreateCommand(sql);
+        await command.ExecuteNonQueryAsync(Cancellation);
+    }
+
+    private async Task<SqliteConnection> WriterAsync()
+    {
+        var writer = new SqliteConnection($"Pooling=false;Filename={(await databases.GetAsync("sqlite")).Connection}");
+        await writer.OpenAsync(Cancellation);
+        return writer;
+    }
+
+    private async Task<string> OnceAsync(string kind, string query, Func<string, string>? change = null)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, query, change);
+        return await TextAsync(loader, "Tom");
+    }
+
+    private async Task<SqlLoader> LoaderAsync(
+        string kind, string query, Func<string, string>? change = null, int seconds = 600)
+    {
+        string connection = (await databases.GetAsync(kind)).Connection;
+        SqlKind driver = kind == "mariadb" ? SqlKind.MySql : Enum.Parse<SqlKind>(kind, ignoreCase: true);
+        GroupOptions group = new() { Name = "g", MaxConcurrentLoads = 2, LoadTimeout = TimeSpan.FromSeconds(seconds) };
+        return new SqlSource(driver, change?.Invoke(connection) ?? connection, query, 100, group).CreateLoader();
+    }
+
+    /// <summary>One database of each kind, started when a test first needs it.</summary>
+    public sealed class Databases : IAsyncDisposable
+    {
+        private readonly Dictionary<string, TestDatabase> _all = [];
+
+        public async ValueTask DisposeAsync()
+        {
+            foreach (TestDatabase database in _all.Values) await database.DisposeAsync();
+        }
+
+        internal async Task<TestDatabase> GetAsync(string kind)
+        {
+            if (!_all.TryGetValue(kind, out TestDatabase? database)) _all[kind] = database = new TestDatabase(kind);
+            await database.StartAsync();
+            return database;
+        }
+    }
+}

@@ -1,0 +1,50 @@
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.TestKit.Histories;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>P2 and P3 for HybridCache: objects in first levels, and factories that run at their callers.</summary>
+public sealed class HybridCacheTests(ITestOutputHelper output)
+{
+    private static readonly Scenario Calm = Kinds.Hybrid(Scenarios.Named("calm"), new Origin());
+
+    [Fact]
+    public void Keys_LoadedWrittenAndRemoved_AreLinearizable()
+    {
+        int hits = 0;
+        Scenario scenario = Calm with
+        {
+            Consistency = Consistency.LossyRegister,
+            OnEvent = happened => hits += happened.Kind is HybridEventKind.LocalHit ? 1 : 0,
+        };
+
+        int operations = Seeds.Fewer.Sum(seed => Simulation.Run(scenario, seed).Count);
+
+        output.WriteLine($"{operations} operations, {hits} hits in first levels");
+        hits.ShouldBeGreaterThan(operations / 10);
+    }
+
+    [Fact]
+    public void Quiet_EachKey_IsLoadedOnce()
+    {
+        Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };
+
+        foreach (int seed in Seeds.Fewer)
+        {
+            Simulation.Run(scenario, seed).ShouldContain(operation => operation.Kind == OperationKind.Load);
+        }
+    }
+
+    [Fact]
+    public void Worlds_WithFaults_HaveNoStaleRead()
+    {
+        const int Count = 64;
+        var run = new SeedRun(Enumerable.Range(Worlds.FirstHybrid, Count), Count);
+
+        run.Start(1);
+        run.Wait();
+
+        run.Failures.Select(failure => failure.Message).ShouldBeEmpty();
+        run.Done.ShouldBe(Count);
+    }
+}

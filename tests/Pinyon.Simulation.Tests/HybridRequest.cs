@@ -1,0 +1,76 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.TestKit.Histories;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>One request of a client to the HybridCache of a node.</summary>
+internal sealed class HybridRequest(
+    SimulatedClient client, World world, HistoryRecorder history, SimulatedNode node, string key)
+{
+    private static readonly string[] Tags = [SimulatedClient.Tag];
+
+    private readonly HybridCache _cache = node.Cache ??= NewCache(node, world);
+    private readonly Origin _origin = world.Scenario.Factories!;
+
+    public Task AskAsync(bool isGet) => (isGet ? 0 : world.Random.NextDouble()) switch
+    {
+        < 0.5 => GetAsync(),
+        < 0.7 => SetAsync(world.NextValue()),
+        < 0.85 => DeleteAsync(() => _cache.RemoveAsync(key)),
+        < 0.9 => DeleteAsync(() => _cache.ExpireAsync(key)),
+        < 0.95 => client.RemoveAllAsync(node, () => _cache.RemoveByTagAsync(SimulatedClient.Tag)),
+        _ => client.RemoveAllAsync(node, () => _cache.ClearAsync(allowFailSafe: world.Random.Next(2) == 0)),
+    };
+
+    private static PinyonHybridCache NewCache(SimulatedNode node, World world)
+    {
+        // The meter ends with the services, so it keeps no world alive.
+        using ServiceProvider services = new ServiceCollection()
+            .AddLogging().AddMetrics().AddSingleton(new ValueCodecs(new ServiceCollection().BuildServiceProvider()))
+            .BuildServiceProvider();
+        return new(node.Group, new PinyonHybridCacheOptions { OnEvent = world.Scenario.OnEvent }, services);
+    }
+
+    private Task SetAsync(long value) => client.WriteAsync(
+        key, client.Begin(node, OperationKind.Set, value), () => _cache.SetAsync(key, $"{value}", tags: Tags));
+
+    private Task DeleteAsync(Func<ValueTask> remove) =>
+        client.WriteAsync(key, client.Begin(node, OperationKind.Delete), remove);
+
+    private async Task GetAsync()
+    {
+        Operation get = client.Begin(node, OperationKind.Get);
+        bool leaves = world.Random.NextDouble() < _origin.Throws;
+        using var patience = new CancellationTokenSource(
+            leaves ? world.UpTo(_origin.Slowest) + TimeSpan.FromMilliseconds(1) : Timeout.InfiniteTimeSpan, node.Time);
+        try
+        {
+            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, Tags, patience.Token)
+                .AsTask().WaitAsync(node.Process.Stopping.Token);
+            history.Add(key, client.Ended(get, error: null) with { Value = long.Parse(value) });
+        }
+        catch (Exception fault) when (fault is IOException or OperationCanceledException)
+        {
+            history.Add(key, get with { End = history.Now(), Outcome = OperationOutcome.Unknown });
+        }
+    }
+
+    // A load takes its version between the call and the start of its factory, and is as old as that.
+    private async ValueTask<string> LoadAsync(Operation get, PinyonEntryContext context, CancellationToken ignored)
+    {
+        (long value, long began, double mood) = (world.NextValue(), history.Now().Order, world.Random.NextDouble());
+        bool hangs = mood >= 1 - _origin.Hangs;
+        await Task.Delay(hangs ? _origin.Hanging : world.UpTo(_origin.Slowest), node.Time, CancellationToken.None);
+        if (mood < _origin.Throws) throw new IOException("The origin is down.");
+
+        Operation load = get with { Kind = OperationKind.Load, Value = value, DisputedUntil = began };
+        history.Add(key, load with { End = history.Now() });
+        if (_origin.LongestLife is { } longest) context.Expiration = world.UpTo(longest);
+        return $"{value}";
+    }
+}

@@ -1,0 +1,47 @@
+using System.Text;
+using Pinyon.Cluster;
+using Pinyon.Membership;
+using Pinyon.Peers;
+using Pinyon.Routing;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>Calls between members as lines of text, to follow one key through a seed that fails.</summary>
+internal static class MessageText
+{
+    private static readonly string? Key = Environment.GetEnvironmentVariable("PINYON_TRACE");
+
+    public static bool IsWanted => Key is not null;
+
+    public static string Of(Member to, PeerRequest request, PeerReply? reply = null)
+    {
+        PeerHeader header = request.Header;
+        var text = new StringBuilder($"(ring {(byte)header.Ring:x2}) -> {to.Name} {request.Operation}");
+        text.Append(header.Final ? " final" : "").Append(header.StandIn > 0 ? $" in place {header.StandIn}" : "");
+        bool isOfSlots = request.Operation is PeerOperation.Take or PeerOperation.Give;
+        foreach ((int i, PeerItem item) in request.Items.Index())
+        {
+            if (!isOfSlots && !request.Operation.IsForAll() && item.Key.ToString() != Key) continue;
+            text.Append(isOfSlots ? item.Expected == 0 ? " offer" : "" : $" {Key}")
+                .Append(TextOf(item.Value.Span, item.State?.Version ?? 0, isOfSlots));
+            if (reply?.Results[i] is not { } result) continue;
+            text.Append($": {result.Status} {result.Owner?.Name}".TrimEnd())
+                .Append(TextOf(result.Value.Span, result.Version, isOfSlots));
+        }
+
+        return text.ToString();
+    }
+
+    /// <summary>What a node is to the key's slot, and the slot's order.</summary>
+    public static string Of(ClusterView view)
+    {
+        int slot = new CacheKey(Key!).Slot;
+        var order = view.Members.Select((_, rank) => view.Members[view.Slots.MemberAt(slot, rank)].Name);
+        return $"(ring {(byte)view.Ring:x2}) sees {Key} as {view.States[slot]}: {string.Join(' ', order)}";
+    }
+
+    private static string TextOf(ReadOnlySpan<byte> value, ulong version, bool isOfSlots) => isOfSlots
+        ? SlotSet.FromBytes(value).Contains(new CacheKey(Key!).Slot) ? $" with {Key}" : ""
+        : $" {Encoding.ASCII.GetString(value[(value.LastIndexOf((byte)0) + 1)..]).Trim()}".TrimEnd()
+            + (version == 0 ? "" : $" v{(version >> 16) % 1_000_000}.{(ushort)version}");
+}

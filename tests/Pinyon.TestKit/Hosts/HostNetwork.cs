@@ -1,0 +1,116 @@
+using System.ComponentModel;
+using System.Diagnostics;
+
+namespace Pinyon.TestKit.Hosts;
+
+/// <summary>Machines whose network can be cut: network namespaces around a router.</summary>
+/// <remarks>
+/// <code>
+///   host 1  10.77.1.2 ──┐            a cut is a rule of the router, which drops what comes from one host
+///   host 2  10.77.2.2 ──┤ router     for another one. The sender learns nothing: no reset, no "unreachable"
+///   host 3  10.77.3.2 ──┘
+/// </code>
+/// The machine's own network is not touched.
+/// </remarks>
+internal sealed class HostNetwork : IDisposable
+{
+    private readonly NetworkNamespace _router;
+    private readonly List<NetworkNamespace> _networks = [];
+    private readonly List<Host> _hosts = [];
+    private readonly HashSet<(Host From, Host To)> _cuts = [];
+
+    private HostNetwork(NetworkNamespace router) => _router = router;
+
+    public IReadOnlyList<Host> Hosts => _hosts;
+
+    /// <summary>Makes them, or skips the test with the reason if this machine does not allow it.</summary>
+    public static HostNetwork Create(int hosts)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Network namespaces need Linux.");
+        HostNetwork? network = null;
+        try
+        {
+            network = new HostNetwork(new NetworkNamespace());
+            Configure(network._router, "ip link set lo up; echo 1 >/proc/sys/net/ipv4/ip_forward");
+            for (int number = 1; number <= hosts; number++) network.Add(number);
+            return network;
+        }
+        catch (Exception fault)
+        {
+            network?.Dispose();
+            if (fault is UnauthorizedAccessException)
+            {
+                Assert.Skip("Only root may make network namespaces: run the tests under 'unshare -rn'.");
+            }
+
+            if (fault is Win32Exception) Assert.Skip("The tools 'ip' and 'nsenter' are not installed.");
+            throw;
+        }
+    }
+
+    /// <summary>Drops what one host sends to another one, from now on and without notice.</summary>
+    public void Cut(Host from, Host to)
+    {
+        if (_cuts.Add((from, to))) Configure(_router, $"ip rule add {RuleOf(from, to)}");
+    }
+
+    /// <summary>Cuts all connections between these hosts and the others, both ways.</summary>
+    public void CutOff(params IReadOnlyCollection<Host> side)
+    {
+        foreach (Host here in side)
+        {
+            foreach (Host there in _hosts.Except(side))
+            {
+                Cut(here, there);
+                Cut(there, here);
+            }
+        }
+    }
+
+    /// <summary>Ends all cuts.</summary>
+    public void Heal()
+    {
+        foreach ((Host from, Host to) in _cuts) Configure(_router, $"ip rule del {RuleOf(from, to)}");
+        _cuts.Clear();
+    }
+
+    public void Dispose()
+    {
+        _networks.ForEach(network => network.Dispose());
+        _router.Dispose();
+    }
+
+    private static string RuleOf(Host from, Host to) => $"pref 100 iif host{from.Number} to {to.Address} blackhole";
+
+    private void Add(int number)
+    {
+        var network = new NetworkNamespace();
+        _networks.Add(network);
+        string net = $"10.77.{number}";
+        Configure(_router, $"""
+            ip link add host{number} type veth peer name router netns {network.Path}
+            ip addr add {net}.1/24 dev host{number}
+            ip link set host{number} up
+            """);
+        Configure(network, $"""
+            ip link set lo up
+            ip addr add {net}.2/24 dev router
+            ip link set router up
+            ip route add default via {net}.1
+            """);
+        _hosts.Add(new Host(network, number));
+    }
+
+    private static void Configure(NetworkNamespace network, string commands)
+    {
+        var start = new ProcessStartInfo("nsenter", [$"--net={network.Path}", "--", "sh", "-ec", commands])
+        {
+            RedirectStandardError = true,
+            UseShellExecute = false,
+        };
+        using Process process = Process.Start(start)!;
+        string faults = process.StandardError.ReadToEnd();
+        process.WaitForExit();
+        process.ExitCode.ShouldBe(0, faults);
+    }
+}

@@ -1,0 +1,32 @@
+using Pinyon.Peering.Lanes;
+using Pinyon.Peering.Lanes.Serving;
+
+namespace Pinyon.TestKit.Network;
+
+/// <summary>Carries the two sides of a lane without threads, so that it runs in virtual time.</summary>
+internal static class InMemoryLane
+{
+    /// <summary>Opens the client side and reads until the lane ends.</summary>
+    /// <param name="lane">The lane.</param>
+    /// <param name="stream">Its connection.</param>
+    /// <param name="whenRunning">Awaited before received bytes are seen: the process is not frozen.</param>
+    public static async Task CarryAsync(LaneClient lane, Stream stream, Func<Task>? whenRunning = null)
+    {
+        lane.Open(stream);
+        while (!lane.IsOver)
+        {
+            int count = await stream.ReadAsync(lane.Free);
+            if (whenRunning is not null) await whenRunning();
+            lane.Receive(count, static call => call.Complete());
+        }
+    }
+
+    /// <summary>Serves until the lane ends.</summary>
+    public static async Task ServeAsync(LanePort port, Stream stream)
+    {
+        using var lane = new LaneService(port, stream);
+        while (lane.Receive(await stream.ReadAsync(lane.Free)))
+        {
+        }
+    }
+}

@@ -1,0 +1,34 @@
+using Grpc.Core;
+
+namespace Pinyon.TestKit.Network;
+
+/// <summary>What a service sees of a simulated call.</summary>
+/// <param name="call">The client's options.</param>
+/// <param name="leaving">Cancelled when the client has left, or the connection broke.</param>
+internal sealed class SimulatedCallContext(CallOptions call, CancellationToken leaving) : ServerCallContext
+{
+    protected override string MethodCore => "";
+
+    protected override string HostCore => "";
+
+    protected override string PeerCore => "";
+
+    protected override DateTime DeadlineCore => call.Deadline ?? DateTime.MaxValue;
+
+    protected override Metadata RequestHeadersCore => Metadata.Empty;
+
+    protected override CancellationToken CancellationTokenCore => leaving;
+
+    protected override Metadata ResponseTrailersCore { get; } = [];
+
+    protected override Status StatusCore { get; set; }
+
+    protected override WriteOptions? WriteOptionsCore { get; set; }
+
+    protected override AuthContext AuthContextCore => new(null, []);
+
+    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
+        throw new NotSupportedException();
+
+    protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
+}

@@ -1,0 +1,172 @@
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Membership;
+using Pinyon.Peering;
+using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Lanes.Serving;
+using Pinyon.Peers;
+using Pinyon.Peers.Budget;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.TestKit.Network;
+
+/// <summary>
+/// A network in memory and in virtual time, over which nodes talk by the real protocols: short messages by lane, long
+/// ones in bulk.
+/// </summary>
+/// <remarks>
+/// Each direction of a connection delivers in order, as TCP does, and connections overtake each other. A way that is
+/// cut delivers later what was sent, unless the connection is given up before. Instead of HTTP/2, each bulk call has a
+/// connection of its own.
+/// </remarks>
+/// <param name="time">The time of the world.</param>
+/// <param name="latency">How long the next part of a connection travels.</param>
+internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency) : INetwork
+{
+    /// <summary>As with HTTP/2: pinged after a second without a sign, and given up after another.</summary>
+    private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(2);
+
+    private readonly Dictionary<HostPort, Port> _ports = [];
+    private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
+    private readonly Dictionary<(HostPort From, HostPort To), InProcessLink> _links = [];
+    private readonly List<(HostPort From, HostPort To, IWay Way)> _ways = [];
+
+    /// <summary>How many parts of messages were sent.</summary>
+    public long Sent { get; private set; }
+
+    public IPeerTransport Join(Member member, TimeProvider processTime)
+    {
+        End(member);
+        var options = new PeeringOptions   // room for all messages: a wait for the budget ends on the thread pool
+        {
+            TimeProvider = processTime,
+            GrpcTime = time,
+        };
+        var budgets = new MessageBudgets(options.MaxInFlightBytes, processTime);
+        _processes[member.Address] = (options, budgets);
+        return new SimulatedTransport(this, member, options, budgets);
+    }
+
+    public void End(Member member)
+    {
+        _ports.Remove(member.Address);
+        BreakAll((from, to) => from == member.Address || to == member.Address);
+    }
+
+    public void Listen(Member member, IPeerHandler handler)
+    {
+        (PeeringOptions options, MessageBudgets budgets) = _processes[member.Address];
+        var parked = new ParkedReplies(options.TimeProvider);
+        _ports[member.Address] = new Port(
+            new LanePort(handler, parked, NullLogger.Instance, options.TimeProvider),
+            new BulkService(handler, parked, budgets, options, NullLogger.Instance));
+    }
+
+    public void Set(Member from, Member to, InProcessLink link)
+    {
+        _links[(from.Address, to.Address)] = link;
+        foreach ((HostPort start, HostPort end, IWay way) in _ways.ToArray())
+        {
+            if (start == from.Address && end == to.Address) way.IsOpen = link is InProcessLink.Up;
+        }
+    }
+
+    public void Break(Member one, Member other) => BreakAll((from, to) =>
+        (from == one.Address && to == other.Address) || (from == other.Address && to == one.Address));
+
+    /// <summary>Connects to the lanes of a member.</summary>
+    /// <exception cref="SocketException">Nothing listens there.</exception>
+    /// <exception cref="TimeoutException">No answer came in time.</exception>
+    public async Task<Stream> ConnectAsync(Member from, Member to, PeeringOptions options)
+    {
+        Port port = await ReachAsync(from, to, options);
+        (Way<byte[]> there, Way<byte[]> back) = Open<byte[]>(from, to);
+        _ = InMemoryLane.ServeAsync(port.Lanes, new InMemoryConnection(there, back));
+        return new InMemoryConnection(back, there);
+    }
+
+    /// <summary>Begins a bulk call, and has the member serve it when it is reached.</summary>
+    /// <returns>The ways of its messages.</returns>
+    public (Way<BulkPart> There, Way<BulkPart> Back) Call(
+        Member from, Member to, PeeringOptions options, Func<BulkService, Way<BulkPart>, Way<BulkPart>, Task> serve)
+    {
+        (Way<BulkPart> there, Way<BulkPart> back) = Open<BulkPart>(from, to);
+        _ = ServeAsync();
+        return (there, back);
+
+        async Task ServeAsync()
+        {
+            try
+            {
+                Port port = await ReachAsync(from, to, options);
+                _ = WatchAsync(there, back);
+                await serve(port.Bulk, there, back);
+            }
+            catch (Exception fault) when (fault is SocketException or TimeoutException)
+            {
+                there.Break();
+                back.Break(fault);
+            }
+        }
+    }
+
+    private async Task<Port> ReachAsync(Member from, Member to, PeeringOptions options)
+    {
+        await Task.Delay(latency() + latency(), time);
+        if (LinkBetween(from, to) is InProcessLink.Silent || LinkBetween(to, from) is InProcessLink.Silent)
+        {
+            await Task.Delay(options.ConnectTimeout, options.TimeProvider);
+            throw new TimeoutException($"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s");
+        }
+
+        return LinkBetween(from, to) is not InProcessLink.Refused && _ports.TryGetValue(to.Address, out Port? port)
+            ? port
+            : throw new SocketException((int)SocketError.ConnectionRefused);
+    }
+
+    private InProcessLink LinkBetween(Member from, Member to) => _links.GetValueOrDefault((from.Address, to.Address));
+
+    private (Way<T> There, Way<T> Back) Open<T>(Member from, Member to)
+    {
+        _ways.RemoveAll(static each => each.Way.IsOver);
+        return (Make(from, to), Make(to, from));
+
+        Way<T> Make(Member start, Member end)
+        {
+            var way = new Way<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLink.Up };
+            _ways.Add((start.Address, end.Address, way));
+            return way;
+        }
+    }
+
+    private TimeSpan NextLatency()
+    {
+        Sent++;
+        return latency();
+    }
+
+    /// <summary>Breaks a call's connection when nothing can pass for too long.</summary>
+    private async Task WatchAsync(Way<BulkPart> there, Way<BulkPart> back)
+    {
+        for (TimeSpan silent = default; !back.IsOver && silent < LongestSilence;)
+        {
+            await Task.Delay(LongestSilence / 4, time);
+            silent = there.IsOpen && back.IsOpen ? default : silent + (LongestSilence / 4);
+        }
+
+        if (back.IsOver) return;
+        there.Break();
+        back.Break();
+    }
+
+    private void BreakAll(Func<HostPort, HostPort, bool> isBroken)
+    {
+        foreach ((HostPort from, HostPort to, IWay way) in _ways.ToArray())
+        {
+            if (isBroken(from, to)) way.Break();
+        }
+    }
+
+    /// <summary>Where a process answers.</summary>
+    private sealed record Port(LanePort Lanes, BulkService Bulk);
+}

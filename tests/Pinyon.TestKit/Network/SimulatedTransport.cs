@@ -1,0 +1,47 @@
+using Pinyon.Membership;
+using Pinyon.Peering;
+using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Lanes;
+using Pinyon.Peers;
+using Pinyon.Peers.Budget;
+
+namespace Pinyon.TestKit.Network;
+
+/// <summary>How one process reaches the others over a <see cref="SimulatedNetwork"/>: as by <c>PeerTransport</c>, but
+/// without threads.</summary>
+internal sealed class SimulatedTransport(
+    SimulatedNetwork network, Member self, PeeringOptions options, MessageBudgets budgets) : IPeerTransport
+{
+    private readonly LaneOptions _lanes = new()
+    {
+        ConnectTimeout = options.ConnectTimeout,
+        MaxMessageBytes = options.MaxMessageBytes,
+        Time = options.TimeProvider,
+    };
+
+    public MessageBudgets Budgets => budgets;
+
+    public IPeer Connect(Member member, IPeerObserver? observer = null)
+    {
+        var calls = new SimulatedCalls(network, self, member, options);
+        return new Peer(
+            member,
+            _lanes,
+            lane => _ = CarryAsync(lane, member),
+            new BulkClient(member, options, budgets, calls),
+            observer,
+            static _ => { });
+    }
+
+    private async Task CarryAsync(LaneClient lane, Member member)
+    {
+        try
+        {
+            await InMemoryLane.CarryAsync(lane, await network.ConnectAsync(self, member, options));
+        }
+        catch (Exception fault)
+        {
+            lane.End(fault);
+        }
+    }
+}

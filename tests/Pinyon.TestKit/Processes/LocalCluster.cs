@@ -1,0 +1,172 @@
+using System.Net;
+using System.Text;
+using System.Text.Json;
+using Pinyon.TestKit.Hosts;
+
+namespace Pinyon.TestKit.Processes;
+
+/// <summary>A cluster of nodes in processes of their own.</summary>
+internal sealed class LocalCluster : IAsyncDisposable
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    private readonly HttpClient _client;
+
+    private LocalCluster(IReadOnlyList<ServerNode> nodes)
+    {
+        Nodes = nodes;
+        _client = new HttpClient(NodeConnections.To(nodes));
+    }
+
+    public IReadOnlyList<ServerNode> Nodes { get; }
+
+    public static Task<LocalCluster> StartAsync(params IEnumerable<string> flags) => StartAsync(3, flags);
+
+    /// <summary>Nodes that are not started yet.</summary>
+    public static LocalCluster WithFreePorts(int count) =>
+        new([.. Enumerable.Range(1, count).Select(i => ServerNode.WithFreePorts($"node{i}"))]);
+
+    /// <summary>A node on each host, not started yet.</summary>
+    public static LocalCluster On(HostNetwork network) =>
+        new([.. network.Hosts.Select(host =>
+            new ServerNode($"node{host.Number}", Ports.Next(), Ports.Next(), host.Address) { Host = host })]);
+
+    public static async Task<LocalCluster> StartAsync(int count, params IEnumerable<string> flags)
+    {
+        LocalCluster cluster = WithFreePorts(count);
+        await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cluster.Nodes, flags)));
+        return cluster;
+    }
+
+    /// <summary>Three nodes that take their members from a file, in which all three are.</summary>
+    public static async Task<LocalCluster> StartWithFileAsync(string file)
+    {
+        var cluster = new LocalCluster([.. new[] { "node1", "node2", "node3" }.Select(ServerNode.WithFreePorts)]);
+        await File.WriteAllLinesAsync(file, cluster.Nodes.Select(node => node.Entry));
+        await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(["--members-file", file])));
+        return cluster;
+    }
+
+    /// <summary>Waits until a node sees so many members.</summary>
+    public Task SeesAsync(ServerNode node, int members) => UntilAsync(node, $"see {members} members", async () =>
+    {
+        var health = new Uri(node.Http, "healthz");
+        string text = await _client.GetStringAsync(health, TestContext.Current.CancellationToken);
+        return text.Contains($"\"members\":{members}");
+    });
+
+    /// <summary>Waits until every slot is where all members want it.</summary>
+    /// <param name="nodes">The members; null: all.</param>
+    public async Task SettledAsync(IEnumerable<ServerNode>? nodes = null)
+    {
+        foreach (ServerNode node in nodes ?? Nodes)
+        {
+            await UntilAsync(node, "finish moving slots", async () => await MovingAsync(node) == 0);
+        }
+    }
+
+    /// <summary>The fingerprint of a node's slot table.</summary>
+    public async Task<string> RingAsync(ServerNode node)
+    {
+        HttpResponseMessage answer = await GetAsync(node, "healthz");
+        string text = await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
+        return JsonSerializer.Deserialize<JsonElement>(text).GetProperty("ring").GetString()!;
+    }
+
+    public Task<HttpResponseMessage> GetAsync(ServerNode node, string path) =>
+        _client.GetAsync(new Uri(node.Http, path), TestContext.Current.CancellationToken);
+
+    public Task<HttpResponseMessage> PostAsync(ServerNode node, string json) =>
+        PostAsync(node, Encoding.UTF8.GetBytes(json));
+
+    public Task<HttpResponseMessage> PostAsync(ServerNode node, byte[] body) =>
+        _client.PostAsync(node.Http, new ByteArrayContent(body), TestContext.Current.CancellationToken);
+
+    /// <summary>Asks a node to hand its entries over and end.</summary>
+    public Task<HttpResponseMessage> LeaveAsync(ServerNode node) =>
+        _client.PostAsync(new Uri(node.Http, "leavez"), content: null, TestContext.Current.CancellationToken);
+
+    public Task<HttpResponseMessage> DeleteAsync(ServerNode node, string path) =>
+        _client.DeleteAsync(new Uri(node.Http, path), TestContext.Current.CancellationToken);
+
+    /// <summary>The client statistics of a node.</summary>
+    public async Task<ClientCounts> ClientCountsAsync(ServerNode node)
+    {
+        JsonElement clients = (await StatisticsAsync(node)).GetProperty("clients");
+        return clients.Deserialize<ClientCounts>(JsonSerializerOptions.Web);
+    }
+
+    /// <summary>The number of the node that has a key: the one with an entry less after its removal.</summary>
+    public async Task<int> HolderAsync(string key)
+    {
+        for (int i = 0; i < Nodes.Count; i++)
+        {
+            long before = await EntriesAsync(Nodes[i]);
+            await DeleteAsync(Nodes[0], key);
+            bool held = await EntriesAsync(Nodes[i]) < before;
+            await PostAsync(Nodes[0], $$"""{"{{key}}": 1}""");
+            if (held)
+            {
+                return i;
+            }
+        }
+
+        throw new InvalidOperationException($"No node has '{key}'.");
+    }
+
+    private static async Task UntilAsync(ServerNode node, string what, Func<Task<bool>> holds)
+    {
+        long start = TimeProvider.System.GetTimestamp();
+        while (!await holds())
+        {
+            if (TimeProvider.System.GetElapsedTime(start) > Patience)
+            {
+                Assert.Fail($"{node.Name} did not {what} within {Patience.TotalSeconds} s:\n{node.Process.Output}");
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, TestContext.Current.CancellationToken);
+        }
+    }
+
+    private async Task<long> MovingAsync(ServerNode node)
+    {
+        JsonElement handoff = (await StatisticsAsync(node)).GetProperty("node").GetProperty("handoff");
+        return handoff.GetProperty("slotsAwaited").GetInt64() + handoff.GetProperty("slotsLeaving").GetInt64();
+    }
+
+    private async Task<long> EntriesAsync(ServerNode node) =>
+        (await StatisticsAsync(node)).GetProperty("groups").GetProperty("default").GetProperty("store")
+            .GetProperty("entries").GetInt64();
+
+    private async Task<JsonElement> StatisticsAsync(ServerNode node)
+    {
+        HttpResponseMessage answer = await GetAsync(node, "statz");
+        string text = await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
+        return JsonSerializer.Deserialize<JsonElement>(text);
+    }
+
+    /// <summary>The end of every test of bad input: a valid request to every node is answered.</summary>
+    public async Task ShouldAnswerAsync()
+    {
+        foreach (ServerNode node in Nodes)
+        {
+            var key = $"good-{node.Name}";
+            (await PostAsync(node, $$"""{"{{key}}": 1}""")).StatusCode.ShouldBe(HttpStatusCode.OK, node.Process.Output);
+            foreach (ServerNode other in Nodes)
+            {
+                HttpResponseMessage answer = await GetAsync(other, key);
+                string text = await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
+                text.ShouldBe($$"""{"{{key}}": 1}""");
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        foreach (ServerNode node in Nodes)
+        {
+            await node.DisposeAsync();
+        }
+    }
+}

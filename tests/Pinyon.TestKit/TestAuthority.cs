@@ -1,0 +1,48 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace Pinyon.TestKit;
+
+/// <summary>A CA that issues what a test asks for.</summary>
+internal sealed class TestAuthority : IDisposable
+{
+    public static readonly DateTimeOffset Now = TimeProvider.System.GetUtcNow();
+
+    private readonly ECDsa _key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+
+    public TestAuthority()
+    {
+        var request = new CertificateRequest("CN=authority", _key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, critical: true));
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        Certificate = request.CreateSelfSigned(Now.AddDays(-100), Now.AddDays(100));
+    }
+
+    public X509Certificate2 Certificate { get; }
+
+    public string Pem => Certificate.ExportCertificatePem();
+
+    /// <param name="name">Its DNS name; null = none.</param>
+    /// <param name="from">Days from now to its first.</param>
+    /// <param name="to">Days from now to its last.</param>
+    public X509Certificate2 Issue(string? name, int from = -1, int to = 1)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=member", key, HashAlgorithmName.SHA256);
+        var names = new SubjectAlternativeNameBuilder();
+        if (name is not null) names.AddDnsName(name);
+        if (name is not null) request.CertificateExtensions.Add(names.Build());
+        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+            Certificate, includeKeyIdentifier: true, includeIssuerAndSerial: false));
+        byte[] serial = Guid.NewGuid().ToByteArray();
+        serial[0] = 1;
+        using X509Certificate2 issued = request.Create(Certificate, Now.AddDays(from), Now.AddDays(to), serial);
+        return issued.CopyWithPrivateKey(key);
+    }
+
+    public void Dispose()
+    {
+        Certificate.Dispose();
+        _key.Dispose();
+    }
+}

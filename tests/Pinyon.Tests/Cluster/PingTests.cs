@@ -1,0 +1,38 @@
+using Pinyon.Peers;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Groups;
+using Pinyon.Tests.Replicas;
+
+namespace Pinyon.Tests.Cluster;
+
+public sealed class PingTests : IAsyncDisposable
+{
+    private readonly ReplicaCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public void Ping_OfAMemberThatIsBack_OpensItsLinkAtOnce() => _cluster.Run(async () =>
+    {
+        long began = _cluster.Time.GetTimestamp();
+        _cluster.Set("b", InProcessLink.Refused);
+        (await PingAsync("b"), _cluster["a"].Statistics.LinksDown).ShouldBe((false, 1));
+
+        _cluster.Set("b", InProcessLink.Up);
+
+        (await PingAsync("b"), _cluster["a"].Statistics.LinksDown).ShouldBe((true, 0));
+        (await PingAsync("a"), await PingAsync("stranger")).ShouldBe((true, false));
+        _cluster.Time.GetElapsedTime(began).ShouldBe(TimeSpan.Zero);
+    });
+
+    [Fact]
+    public void Pings_OfManyCallers_AreShared() => _cluster.Run(async () =>
+    {
+        bool[] answers = await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => PingAsync("b")));
+
+        answers.ShouldNotContain(false);
+        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Renew).ShouldBeInRange(1, 2);
+    });
+
+    private Task<bool> PingAsync(string name) => _cluster["a"].PingAsync(name, TestContext.Current.CancellationToken);
+}

@@ -1,0 +1,50 @@
+namespace Pinyon.Tests.Handoff;
+
+/// <summary>What a node says of the entries that it brings to other members.</summary>
+public sealed class HandoffCountTests
+{
+    private const int Count = 2_000;
+
+    [Fact]
+    public void Member_ThatGetsFewerSlotsThanItWasBrought_IsSaidToHaveTheirEntriesAlone() => Run(async cluster =>
+    {
+        CacheKey[] keys = await FillAsync(cluster);
+        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(20);
+        cluster.Start("b", "ab");
+        cluster.Set("ab");
+        await cluster.PassAsync(100);
+        cluster['a'].Statistics.Handoff.Entries.ShouldBePositive("they are on their way");
+
+        cluster.Start("c", "abc");
+        cluster.Set("abc");
+        await cluster.PassAsync(10_000);
+
+        int entries = keys.Count(key => cluster['a'].OwnerOf(key).Name == "b");
+        cluster.Log.Texts.Where(text => text.StartsWith("b has ", StringComparison.Ordinal))
+            .ShouldHaveSingleItem().ShouldContain($": {entries} entries");
+    });
+
+    [Fact]
+    public void Removals_ThatGoAlong_AreNotCounted() => Run(async cluster =>
+    {
+        CacheKey[] keys = await FillAsync(cluster);
+        foreach (CacheKey key in keys[..^10]) await cluster.On('a').RemoveAsync(key);
+
+        cluster.Start("b", "ab");
+        cluster.Set("ab");
+        await cluster.PassAsync(10_000);
+
+        cluster['a'].Statistics.Handoff.Entries.ShouldBe(
+            keys[^10..].Count(key => cluster['a'].OwnerOf(key).Name == "b"));
+    });
+
+    private static void Run(Func<ChangingCluster, Task> test) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), test);
+
+    private static async Task<CacheKey[]> FillAsync(ChangingCluster cluster)
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, Count).Select(i => new CacheKey($"entry-{i}"))];
+        foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "value");
+        return keys;
+    }
+}

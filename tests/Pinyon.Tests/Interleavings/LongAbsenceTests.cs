@@ -1,0 +1,102 @@
+using Pinyon.Entries;
+using Pinyon.Membership;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Handoff;
+
+namespace Pinyon.Tests.Interleavings;
+
+/// <summary>A process returns that the others took off their list more than a tombstone's life ago (R7, R8).</summary>
+public sealed class LongAbsenceTests
+{
+    private const double TooLong = EntryTimes.TombstoneLife + 60_000;
+
+    private static readonly CacheKey[] OfC = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(3)];
+
+    private static readonly CacheKey[] OfA = [.. ChangingCluster.KeysOf(("abc", 'a'), ("bc", 'c')).Take(2)];
+
+    [Theory]
+    [InlineData("c", "abc", 0)]
+    [InlineData("c", "abc", 1)]
+    [InlineData("c", "cab", 1)]
+    [InlineData("abc", "abc", 0)]   // it has kept its list: it was frozen, or cut off from etcd
+    [InlineData("abc", "abc", 1)]
+    public void Member_ThatReturnsTooLate_BringsOnlyWhatIsYoung(string itsList, string order, int replicas) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
+        {
+            foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
+            await SplitAsync(cluster, "ab", "c", itsList);
+            await cluster.On('a').RemoveAsync(OfC[0]);
+            await cluster.On('a').RemoveAsync(OfA[0]);
+            await cluster.SetAsync('a', OfC[1], "of a");
+            await cluster.PassAsync(TooLong);
+            await cluster.SetAsync('c', OfC[2], "young");
+
+            await HealAsync(cluster, "ab", "c", order);
+
+            string?[] found = await Task.WhenAll(OfC.Concat(OfA).Select(key => cluster.GetAsync('b', key)));
+            found.ShouldBe([null, "of a", "young", null, "old"]);
+            cluster.KeptAt('c', OfA[0]).ShouldBeNull();
+        });
+
+    [Fact]
+    public void Member_ThatReturnsInTime_KeepsWhatIsOld() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', OfC[0], "old");
+            await cluster.PassAsync(TooLong / 2);
+            await SplitAsync(cluster, "ab", "c", "c");
+            await cluster.PassAsync(TooLong / 2);
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('a', OfC[0])).ShouldBe("old");
+        });
+
+    [Fact]
+    public void Halves_OfOneSize_DropAtOneOfThem() =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey[] keys = [.. "abcd".Select(name => ChangingCluster.KeyOf(("abcd", name)))];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, cluster['a'].OwnerOf(key).Name);
+            await SplitAsync(cluster, "ad", "bc", "bc");
+            await cluster.PassAsync(TooLong);
+
+            await HealAsync(cluster, "ad", "bc", "abcd");
+
+            string.Concat(await Task.WhenAll(keys.Select(key => cluster.GetAsync('a', key)))).ShouldBeOneOf("ad", "bc");
+        });
+
+    [Fact]
+    public void Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit() =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
+        {
+            var guests = Enumerable.Range(0, 1_100).Select(i => new Member($"guest{i}", $"guest{i}:1", weight: 0));
+            ((MutableMembership)cluster['a'].Membership).Set([cluster['a'].Self, .. guests]);
+            await cluster.PassAsync(1);
+
+            cluster.Set("a");
+            await cluster.PassAsync(1);
+
+            cluster['a'].Absences.Count.ShouldBe(1_024);
+        });
+
+    private static async Task SplitAsync(ChangingCluster cluster, string side, string other, string listOfOther)
+    {
+        cluster.SetLinks(side, other, InProcessLink.Silent);
+        foreach (char name in side) cluster.SetAt(name, side);
+        foreach (char name in other) cluster.SetAt(name, listOfOther);
+        await cluster.PassAsync(10_000);
+    }
+
+    private static async Task HealAsync(ChangingCluster cluster, string side, string other, string order)
+    {
+        cluster.SetLinks(side, other, InProcessLink.Up);
+        foreach (char name in order)
+        {
+            cluster.SetAt(name, side + other);
+            await cluster.PassAsync(2_000);
+        }
+
+        await cluster.PassAsync(10_000);
+    }
+}

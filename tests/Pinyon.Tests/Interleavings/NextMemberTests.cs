@@ -1,0 +1,51 @@
+using Pinyon.Peers;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Replicas;
+
+namespace Pinyon.Tests.Interleavings;
+
+/// <summary>The member after a slot's owner, in the moments in which it lacks a write.</summary>
+public sealed class NextMemberTests : IAsyncDisposable
+{
+    private readonly ReplicaCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public void Replica_ThatReturnsWithoutTheOwner_GetsWhatWasWrittenInPlaceOfBoth() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Other, "old");
+        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Replica, InProcessLink.Refused);
+        await _cluster.SetAsync(_cluster.Other, "new");
+
+        _cluster.Set(_cluster.Replica, InProcessLink.Up);
+        await Task.Delay(TimeSpan.FromSeconds(3), _cluster.Time, TestContext.Current.CancellationToken);
+
+        (await _cluster.GetAsync(_cluster.Other)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void LongWrite_ThatAFrozenOwnerMayStillApply_IsNotMadeAgain() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Replica, "old");
+        _cluster.Set(_cluster.Owner, InProcessLink.Held);
+
+        await Assert.ThrowsAsync<CacheException>(() => _cluster.SetAsync(_cluster.Replica, new string('x', 70_000)));
+
+        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("old");
+    });
+
+    [Fact]
+    public void Request_ThatOvertakesTheSlotOfALeavingMember_IsSentBack() => _cluster.Run(async () =>
+    {
+        PinyonNode next = _cluster[_cluster.Replica];
+        next.View.Find(_cluster.Owner)!.IsLeaving = true;
+        var header = new PeerHeader(next.Ring, Clock: 0, Final: true, NotAfter: 0);
+        var get = new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem(_cluster.Key)]);
+
+        PeerReply reply = await next.Handler.AnswerAsync(get, TestContext.Current.CancellationToken);
+
+        (reply.Results[0].Status, reply.Results[0].Owner?.Name).ShouldBe((PeerStatus.Moved, _cluster.Owner));
+    });
+}
