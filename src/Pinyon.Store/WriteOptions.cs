@@ -11,7 +11,10 @@ namespace Pinyon.Store;
 /// </param>
 /// <param name="Idle">The time to idle: milliseconds that the entry lives after its last touch; 0 = forever.</param>
 /// <param name="When">What must hold for the operation to take effect.</param>
-/// <param name="Expected">The version that <see cref="Condition.IfVersion"/> asks for.</param>
+/// <param name="Expected">
+/// The version that <see cref="Condition.IfVersion"/> asks for. With <see cref="Condition.IfNewer"/>: the writer knows
+/// all removals below this version.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct WriteOptions(
     ulong Version,

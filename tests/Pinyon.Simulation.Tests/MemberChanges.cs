@@ -182,7 +182,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         bool wasLost = false;
         await world.PauseAsync(world.Scenario.SlowestNews);
         ((MutableMembership)node.Source).Set(members);
-        while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.Members))
+        while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.Owners!.Members))
         {
             await world.PassAsync(TimeSpan.FromMilliseconds(1));
             wasLost |= _watch.IsAnyLost();

@@ -9,6 +9,9 @@ internal sealed record Scenario(string Name)
 {
     public int Nodes { get; init; } = 3;
 
+    /// <summary>How many of the nodes start with a weight of 0.</summary>
+    public int Guests { get; init; }
+
     public int Clients { get; init; } = 6;
 
     public int Keys { get; init; } = 2;

@@ -51,7 +51,10 @@ internal sealed class World : IAsyncDisposable
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
-                new Member($"node{i}", $"node{i}:7946") { Instance = scenario.Gossips ? (ulong)i : 0 })];
+                new Member($"node{i}", $"node{i}:7946", weight: i > scenario.Guests ? 1 : 0)
+                {
+                    Instance = scenario.Gossips ? (ulong)i : 0,
+                })];
         _nodes = [.. all.Select(member => Start(member, all))];
         Watch = new WorldWatch(this, _nodes, history, time);
         Changes = new MemberChanges(this, history);

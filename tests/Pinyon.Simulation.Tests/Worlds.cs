@@ -41,6 +41,8 @@ internal static class Worlds
         ("gossip and two kills at once", Kinds.Killing),
         ("gossip and a kill during a join", Kinds.KillingDuringJoins),
         ("gossip and long splits", Kinds.Splitting),
+        ("members and counters", static basis => Kinds.Changing(Kinds.Updating(basis, Updates.Counting), 1, 1)),
+        ("members and a guest", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 0) with { Guests = 1 }),
     ];
 
     private static readonly Origin Factories = new()

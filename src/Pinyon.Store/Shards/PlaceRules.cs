@@ -20,7 +20,7 @@ internal sealed class PlaceRules(EntryRegister register)
     {
         if (options.When == Condition.IfNewer)
         {
-            ulong bar = BarOf(key, place);
+            ulong bar = BarOf(key, place, options.Expected);
             if (bar != 0 && options.Version <= bar)
             {
                 return new(WriteStatus.ConditionFailed, Math.Max(bar, VersionOf(place) ?? 0));
@@ -33,11 +33,10 @@ internal sealed class PlaceRules(EntryRegister register)
     }
 
     /// <summary>The version that a write must be above: that of a tombstone, or of the floor; 0 = none.</summary>
-    private ulong BarOf(scoped EntryKey key, uint place)
+    private ulong BarOf(scoped EntryKey key, uint place, ulong knownUntil)
     {
+        if (AliveOf(place) != 0) return 0;   // no removal came after this entry
         ulong floor = register.Floors.Of(key.Bytes);
-        return place != 0 && register.Memory.IsTombstone(place)
-            ? Math.Max(floor, register.Memory.Version(place))
-            : floor;
+        return Math.Max(floor < knownUntil ? 0 : floor, VersionOf(place) ?? 0);
     }
 }

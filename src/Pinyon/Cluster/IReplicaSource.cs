@@ -10,6 +10,6 @@ internal interface IReplicaSource
     /// <returns>What it still misses.</returns>
     Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
-    /// <summary>Counts entries for which the queue had no place.</summary>
-    void Skip(int count);
+    /// <summary>Counts what a member has not taken, and sends it again until it has.</summary>
+    void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed);
 }

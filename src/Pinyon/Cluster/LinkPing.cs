@@ -62,7 +62,7 @@ internal sealed class LinkPing(MemberLink link, TimeProvider time)
             if (IsDown()) await AskAsync();
         }
 
-        while (IsIn(LinkState.Open) && !link.Missed.IsEmpty) await Task.Delay(LongestPause, time);
+        while (IsIn(LinkState.Open) && !link.Missed.IsSettled) await Task.Delay(LongestPause, time);
         if (IsIn(LinkState.Open)) await Task.Delay(SettlingTime, time);
         if (IsIn(LinkState.Open)) link.NoteSettled();
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Pinyon.Routing;
 
 namespace Pinyon.Cluster;
 
@@ -24,6 +25,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly Dictionary<(IReplicaSource Source, CacheKey Key), ReplicaWrite> _waiting = [];
+    private readonly HashSet<int> _owed = [];
     private long _waitingBytes;
     private long _forgotten;
     private volatile bool _isSending;
@@ -40,8 +42,20 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Whether the replica has everything.</summary>
+    /// <summary>Slots in which a write of this node as a stand-in was forgotten (R6).</summary>
+    public SlotSet Owed
+    {
+        get
+        {
+            lock (_lock) return _owed.Count == 0 ? SlotSet.Empty : SlotSet.All.Where(_owed.Contains);
+        }
+    }
+
+    /// <summary>Whether no write waits.</summary>
     public bool IsEmpty => !_isSending;
+
+    /// <summary>Whether no write waits, and no slot is <see cref="Owed"/>.</summary>
+    public bool IsSettled => IsEmpty && Owed.IsEmpty;
 
     /// <summary>Whether a sixteenth of its room is taken.</summary>
     public bool IsLong
@@ -78,6 +92,16 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
         successor?.Add(source, writes);
         if (isFirst) _ = SendAllAsync();
+    }
+
+    /// <summary>The member has all that was <see cref="Owed"/>, unless further writes were forgotten since.</summary>
+    /// <param name="forgotten"><see cref="Forgotten"/> when it began to get them.</param>
+    public void Settle(long forgotten)
+    {
+        lock (_lock)
+        {
+            if (forgotten == _forgotten) _owed.Clear();
+        }
     }
 
     /// <summary>Sends nothing more: the member is gone.</summary>
@@ -134,6 +158,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         if (_isEnded || _waiting.Count == MaxWaiting || bytes > MaxWaitingBytes)
         {
             _forgotten++;
+            if (write.IsInstead) _owed.Add(write.Key.Slot);
             return;
         }
 

@@ -30,7 +30,7 @@ internal sealed class ReplicaQueue(MemberLink replica)
         {
             int taken = 0;
             while (taken < writes.Count && TryEnqueueLocked(source, writes[taken])) taken++;
-            if (taken < writes.Count) source.Skip(writes.Count - taken);
+            if (taken < writes.Count) source.Miss(replica, [.. writes.Skip(taken)]);
             if (_isSending) return;
             _isSending = true;
         }
@@ -71,7 +71,7 @@ internal sealed class ReplicaQueue(MemberLink replica)
             }
             catch (Exception)
             {
-                source!.Skip(writes.Count);   // whatever it was, the queue goes on and can end
+                source!.Miss(replica, writes);   // whatever it was, the queue goes on and can end
             }
         }
     }

@@ -41,6 +41,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
         store.Remove(key.Entry, options, time.Now);
 
+    /// <summary>The highest version of the tombstones that went early, of this key or of others.</summary>
+    public ulong FloorOf(in CacheKey key) => store.FloorOf(key.Bytes.Span);
+
     /// <summary>Gives an entry another version or other times.</summary>
     public WriteResult Expire(in CacheKey key, in WriteOptions options) =>
         store.Expire(key.Entry, options, time.Now);

@@ -32,8 +32,8 @@ internal sealed class SecondLevel(GroupCaller caller, ViewPublisher views, NodeC
     public async ValueTask<(PeerResult Result, CopyPermit? Permit)> ReadAsync(
         PeerItem item, CancellationToken cancellationToken)
     {
-        // Of this node's own key: a write marks its stripe, raises the stamp, and applies. So a write that the look at
-        // the mark does not see has been applied, or raises the stamp after the permit has read it.
+        // A key of this node needs no lease. A write marks the key's stripe, raises its stamp, and is then applied. If
+        // the stripe is not marked, each write is over, or will raise the stamp that the permit has already read.
         caller.Owner.Counters.Gets.Add(1);
         GroupCopies? copies = item.IsHot ? caller.Owner.Copies : null;
         CopyPermit? permit = copies?.NewPermit(item.Key);

@@ -21,6 +21,8 @@ internal sealed class ReplicaRefill(
     //   has all of a slot       after such a pass; or it was the slot's holder, and has given it to this node
     //   does not any more       it is another instance, is no replica of the slot by the present view, or has missed
     //                           more writes than its backlog can hold
+    //
+    // The same pass brings an owner what this node wrote in its place, if its backlog could not hold that (R6).
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(5);
 
@@ -62,10 +64,6 @@ internal sealed class ReplicaRefill(
         }
     }
 
-    void IViewObserver.Changing(ClusterView before, ClusterView after)
-    {
-    }
-
     void IViewObserver.Changed(ClusterView before, ClusterView after)
     {
         if (_replicas == 0) return;
@@ -88,20 +86,27 @@ internal sealed class ReplicaRefill(
 
     private void Wake()
     {
-        if (_replicas > 0) _loop.Wake(RefillAsync);
+        if (_replicas > 0 || NextOwed() is not null) _loop.Wake(RefillAsync);
     }
 
     private async Task<WorkRound> RefillAsync()
     {
-        if (NextDue() is not { } move) return WorkRound.Over;
+        if ((NextOwed() ?? NextDue()) is not { } move) return WorkRound.Over;
         return current.All is null && await BringAsync(move) ? WorkRound.Again : WorkRound.Later;
     }
 
     private async Task<bool> BringAsync(SlotMove move)
     {
         var moves = new SlotMoves([move]);
-        await Task.WhenAll(sources.Where(source => source.Replicas > 0).Select(source => source.BringAsync(moves)));
+        await Task.WhenAll(
+            sources.Where(source => move.IsInstead || source.Replicas > 0).Select(source => source.BringAsync(moves)));
         if (!move.IsWhole) return false;
+        if (move.IsInstead)
+        {
+            move.To.Missed.Settle(move.Forgotten);
+            return true;
+        }
+
         lock (_lock)
         {
             if (!_known.TryGetValue(move.To, out Replica? known) || known.Instance != move.Instance) return false;
@@ -116,6 +121,11 @@ internal sealed class ReplicaRefill(
 
         return true;
     }
+
+    private SlotMove? NextOwed() =>
+        views.Current.Links.FirstOrDefault(static link => link.CanTake && !link.Missed.Owed.IsEmpty) is { } owner
+            ? new SlotMove(owner, owner.Missed.Owed, owner.Instance) { IsInstead = true }
+            : null;
 
     /// <summary>The slots that one of the replicas lacks; null: none does, or they cannot be reached.</summary>
     private SlotMove? NextDue()

@@ -12,7 +12,7 @@ namespace Pinyon.Handoff;
 /// </summary>
 /// <param name="views">The cluster.</param>
 /// <param name="sources">The groups.</param>
-/// <param name="current">What they bring along when they write.</param>
+/// <param name="current">The moves under way, to which writes go too.</param>
 /// <param name="refill">Learns of members that start anew.</param>
 /// <param name="absences">Knows who was away for too long.</param>
 /// <param name="node">This node.</param>
@@ -61,7 +61,7 @@ internal sealed class SlotGives(
 
     private readonly Lock _lock = new();
 
-    /// <summary>What was a lost owner's, and goes along with this node's own slots when it leaves: once.</summary>
+    /// <summary>Slots of lost owners that this node has taken along when it began to leave; each only once.</summary>
     private SlotSet _saved = SlotSet.Empty;
 
     private HandoffStatistics _past;
@@ -131,10 +131,6 @@ internal sealed class SlotGives(
         return node.IsLeaving
             ? leaving | own.Where(slot => SlotMoves.NextHolderOf(view, slot, isLeaving: true) is not null)
             : leaving;
-    }
-
-    void IViewObserver.Changing(ClusterView before, ClusterView after)
-    {
     }
 
     void IViewObserver.Changed(ClusterView before, ClusterView after)
@@ -294,7 +290,7 @@ internal sealed class SlotGives(
         ClusterView view = views.Current;
         bool hasEntries = !view.States.In(SlotState.Held).IsEmpty && sources.Any(source => !source.IsEmpty);
         return !views.IsEnded && view.Links.Any(link => !link.IsGone && !link.IsLeaving
-            && (!link.Missed.IsEmpty || (hasEntries && !view.Guests.Contains(link))));
+            && (!link.Missed.IsSettled || (hasEntries && !view.Guests.Contains(link))));
     }
 
     /// <summary>Asks a member which slots it takes: it may see other members, or be leaving too.</summary>
@@ -341,7 +337,8 @@ internal sealed class SlotGives(
     /// <summary>Waits a little until a member has what it missed.</summary>
     private async Task<bool> HasAllAsync(SlotMove move)
     {
-        for (TimeSpan waited = default; !move.To.Missed.IsEmpty && waited < AnswerTime; waited += DrainStep)
+        var until = Deadline.After(AnswerTime, node.TimeProvider);
+        while (!move.To.Missed.IsEmpty && until.Remaining > TimeSpan.Zero)
         {
             if (!move.IsWhole || views.IsEnded) return false;
             await views.DelayAsync(DrainStep);

@@ -90,6 +90,8 @@ internal sealed class SlotTakes(
         var give = SlotGive.Of(request);
         absences.Hear(give.Sender, give.Side);
         ulong clock = request.Header.Clock;
+        bool isRepeated = give.Receiver == Instance && HasTaken(give.Sender, clock);
+        if (isRepeated) return new PeerResult(PeerStatus.Found, give.Slots.ToBytes(), Version: Instance);
         if (node.Clock.Now > request.Header.NotAfter) return new PeerResult(PeerStatus.Late, Version: clock);
         if (give.IsLeaving && views.Current.Find(give.Sender) is { } link) link.IsLeaving = true;
         if (node.IsLeaving) return new PeerResult(PeerStatus.NotFound);
@@ -108,6 +110,12 @@ internal sealed class SlotTakes(
             : SlotSet.Empty;
         uint side = absences.SideWithout(give.Sender);
         return new PeerResult(PeerStatus.Found, taken.IsEmpty ? default : taken.ToBytes(), side, Version: Instance);
+    }
+
+    // The answer may have been lost. A refusal now would leave the slots with both members.
+    private bool HasTaken(string giver, ulong clock)
+    {
+        lock (_lock) return _taken.TryGetValue(giver, out ulong last) && last == clock;
     }
 
     // Taken twice, slots could come back that went on in between.
@@ -130,10 +138,6 @@ internal sealed class SlotTakes(
 
         return view.States.With(slots - parts, SlotState.Held).WithPartOf(parts);
     });
-
-    void IViewObserver.Changing(ClusterView before, ClusterView after)
-    {
-    }
 
     void IViewObserver.Changed(ClusterView before, ClusterView after)
     {

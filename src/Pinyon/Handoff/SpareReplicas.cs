@@ -32,10 +32,6 @@ internal sealed class SpareReplicas(ViewPublisher views, IReadOnlyList<ISlotSour
     /// <summary>Replaced with each change of the view. No slot is in two of them.</summary>
     private volatile Spare[] _spares = [];
 
-    void IViewObserver.Changing(ClusterView before, ClusterView after)
-    {
-    }
-
     void IViewObserver.Changed(ClusterView before, ClusterView after)
     {
         if (_spares.Length == 0 && after.States.Spare.IsEmpty) return;

@@ -14,7 +14,8 @@ namespace Pinyon.Peers;
 /// What must hold of the entry in place; never <see cref="Condition.IfNewer"/>, which is the owner's business.
 /// </param>
 /// <param name="Expected">
-/// The version that <see cref="Condition.IfVersion"/> asks for, or that the sender of a get has already.
+/// The version that <see cref="Condition.IfVersion"/> asks for, or that the sender of a get has already. With a
+/// replicate: the sender's clock when it still had the entry.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(

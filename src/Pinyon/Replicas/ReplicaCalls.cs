@@ -59,7 +59,7 @@ internal sealed class ReplicaCalls(
     public Task<PeerResult?[]> AskAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes, Deadline until) =>
         AskAsync(replica, writes, isLate: false, until.Remaining, pace: null, CancellationToken.None);
 
-    /// <summary>Remembers what a replica has not taken, and sends it again until it has.</summary>
+    /// <inheritdoc/>
     public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
     {
         if (missed.Count == 0) return;
@@ -79,9 +79,6 @@ internal sealed class ReplicaCalls(
     public Task<IReadOnlyList<ReplicaWrite>> BringAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
 
-    /// <inheritdoc/>
-    public void Skip(int count) => Skipped.Add(count);
-
     /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
     public void Dispose() => _ended.Cancel();
 
@@ -100,8 +97,8 @@ internal sealed class ReplicaCalls(
         }
     }
 
-    /// <summary>Whether a member is to have a key: as its owner, as a replica or as its next holder. What this node has
-    /// given away is no business of its own any more.</summary>
+    /// <summary>Whether a member is to have a key: as its owner, as a replica or as its next holder. Keys of a slot
+    /// that this node no longer keeps are not sent.</summary>
     private bool IsFor(MemberLink replica, in ReplicaWrite write)
     {
         ClusterView view = views.Current;

@@ -27,18 +27,24 @@ internal sealed class ReplicaEntries(
     //
     // If the owner has none of that version, another member wrote there, with a clock that is ahead, and would win when
     // the owner is gone. So the owner gives its entry a version above it, and sends it again.
+    //
+    // A tombstone that goes early raises a floor, which refuses all older entries, also those that were never removed
+    // (R8). So an entry carries the clock at which its holder still had it. It passes a floor below that clock, since
+    // the holder knows all removals until then. If the floor is higher, the entry is read and sent again.
 
     /// <summary>What a replica must have of a key: what is here, or the knowledge that nothing is.</summary>
     /// <returns>Null: the value is long, and has to be opened.</returns>
     public PeerItem? Read(in ReplicaWrite write)
     {
         if (write.IsRemoval) return NothingOf(write);
+        ulong readAt = KnownUntil(write);
         byte[]? stored = reader.ReadStored(write.Key, out EntryInfo info, PeerResult.LongestInMemory);
         if (stored is null && info.Length > PeerResult.LongestInMemory) return null;
         return stored is not null && Counts(write.Key, info, stored)
             ? ItemOf(write, stored, info) with
             {
                 Value = stored.AsMemory(info.Mark ? EntryPrefix.Read(stored).Length : 0),
+                Expected = readAt,
             }
             : NothingOf(write);
     }
@@ -48,10 +54,11 @@ internal sealed class ReplicaEntries(
     public async ValueTask<PeerItem?> OpenAsync(
         ReplicaWrite write, TimeSpan patience, CancellationToken cancellationToken)
     {
+        ulong readAt = KnownUntil(write);
         if (await longReads.LendAsync(write.Key, patience, cancellationToken) is not { } lent) return null;
         if (Counts(write.Key, lent.Info, lent.Prefix))
         {
-            return ItemOf(write, lent.Prefix, lent.Info) with { Stream = lent.Stream };
+            return ItemOf(write, lent.Prefix, lent.Info) with { Stream = lent.Stream, Expected = readAt };
         }
 
         lent.Stream?.Dispose();
@@ -102,7 +109,7 @@ internal sealed class ReplicaEntries(
     /// <param name="notAfter">A clock past which it is not taken.</param>
     /// <param name="received">The value, if it was received in the store.</param>
     /// <param name="isNews">Whether something is different here now.</param>
-    /// <returns>Stored; condition failed, with the version that wins; or late.</returns>
+    /// <returns>Stored; condition failed, with the version that wins; late; or busy: it should come again.</returns>
     public PeerResult Take(in PeerItem item, ulong notAfter, EntryDraft? received, out bool isNews)
     {
         PeerState state = item.State!;
@@ -119,7 +126,10 @@ internal sealed class ReplicaEntries(
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
             WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
-                new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
+                item.Expected != 0 && result.CurrentVersion >= item.Expected
+                    && result.CurrentVersion == writer.FloorOf(item.Key)
+                    ? new PeerResult(PeerStatus.Busy)
+                    : new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
             _ => new PeerResult(PeerStatus.Stored, Version: state.Version),
         };
     }
@@ -136,7 +146,10 @@ internal sealed class ReplicaEntries(
             State = new PeerState(write.IsRemoval ? write.Version : write.Version - 1) { IsRemoved = true },
         };
 
-    // What was cleared does not.
+    // A stand-in does not know what the owner has removed.
+    private ulong KnownUntil(in ReplicaWrite write) => write.IsInstead ? 0 : clock.Now;
+
+    // An entry that was cleared does not count.
     private bool Counts(in CacheKey key, in EntryInfo info, byte[] prefix) => info.Version != 0
         && !floors.Hides(info.Version, key.Slot, info.Mark ? EntryPrefix.Read(prefix).Tags : default);
 
@@ -182,7 +195,8 @@ internal sealed class ReplicaEntries(
             item.Flags,
             expiresAt == 0 ? 0 : EntryTimes.SaturatingAdd(expiresAt, state.Grace),
             item.TimeToIdle,
-            Condition.IfNewer), received);
+            Condition.IfNewer,
+            item.Expected), received);
         if (result.Status is WriteStatus.TooLarge)
         {
             // What it replaces at the owner must not be found here.

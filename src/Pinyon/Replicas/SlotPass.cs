@@ -82,7 +82,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     private async Task BringAsync(SlotMove move, ReplicaWrite[] all)
     {
-        IReadOnlyList<ReplicaWrite> writes = all;
+        IReadOnlyList<ReplicaWrite> writes =
+            move.IsInstead ? Array.ConvertAll(all, static write => write with { IsInstead = true }) : all;
         for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
             writes = await calls.BringAsync(move.To, writes);

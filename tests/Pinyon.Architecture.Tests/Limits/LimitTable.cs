@@ -270,16 +270,16 @@ internal static class LimitTable
         {
             Resource = "Loaded entries on their way to a replica",
             Bound = "{ReplicaQueue.MaxWaiting} keys, {ReplicaQueue.MaxWaitingBytes:bytes} of them",
-            WhenFull = "The replica does not get the next ones",
+            WhenFull = "The next ones count as missed",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicaQueueTests.Add_BeyondItsBound_IsCountedAndDropped",
+            Test = "ReplicaQueueTests.Add_BeyondItsBound_CountsAsMissed",
         },
         new()
         {
-            Resource = "Writes that a replica has missed",
+            Resource = "Writes that a replica has missed, or an owner while others stood in",
             Bound = "{ReplicaBacklog.MaxWaiting} keys, {ReplicaBacklog.MaxWaitingBytes:bytes} of them",
             Time = "Until the replica has them, or has left the cluster",
-            WhenFull = "The replica is brought all entries of its slots once more",
+            WhenFull = "That member is brought all entries of these slots",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicaBacklogTests.Add_OfLongKeys_IsBoundedByTheirBytes",
         },

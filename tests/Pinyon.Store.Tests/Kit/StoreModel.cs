@@ -74,7 +74,8 @@ internal sealed class StoreModel
     private WriteResult? Refusal(string key, WriteOptions options, long now, ModelEntry? entry, bool winsTie)
     {
         ulong version = entry?.Options.Version ?? 0;
-        ulong bar = Math.Max(Floor, Find(_tombstones, key, now)?.Options.Version ?? 0);
+        ulong floor = entry is null && Floor >= options.Expected ? Floor : 0;
+        ulong bar = Math.Max(floor, entry is not null ? 0 : Find(_tombstones, key, now)?.Options.Version ?? 0);
         if (options.When == Condition.IfNewer && bar > 0 && options.Version <= bar)
         {
             return new(WriteStatus.ConditionFailed, Math.Max(bar, version));

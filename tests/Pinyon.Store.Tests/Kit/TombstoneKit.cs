@@ -195,7 +195,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     }
 
     [Fact]
-    public void RaiseFloor_EntriesBelow_StayAndMayBeRemoved()
+    public void RaiseFloor_EntriesBelow_StayAndMayBeReplacedOrRemoved()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(5));
@@ -203,10 +203,22 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
         var newer = new WriteOptions(6, ExpiresAt: End, When: Condition.IfNewer);
 
         store.Get("key").ShouldBe("value");
-        store.Put("key", "other", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 7));
-        store.Renew("key", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 7));
+        store.Put("key", "other", newer).ShouldBe(new WriteResult(WriteStatus.Stored, 6));
+        store.Renew("key", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 6));
         store.Delete("key", newer).ShouldBe(new WriteResult(WriteStatus.Removed, 0));
         store.Statistics.Tombstones.ShouldBe(0);   // the floor says as much
+    }
+
+    [Theory]
+    [InlineData(7, WriteStatus.ConditionFailed)]
+    [InlineData(8, WriteStatus.Stored)]
+    public void Write_BelowTheFloor_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
+    {
+        EntryStore store = Create();
+        store.RaiseFloor(0, 7);
+
+        store.Put("key", "value", new WriteOptions(5, When: Condition.IfNewer, Expected: known))
+            .Status.ShouldBe(status);
     }
 
     [Fact]

@@ -24,7 +24,7 @@ internal sealed class HeldReplicaSource : IReplicaSource
     public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         Task.FromResult<IReadOnlyList<ReplicaWrite>>([]);
 
-    public void Skip(int count) => Skipped += count;
+    public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
 
     /// <summary>Lets the last call end.</summary>
     public void Release() => _held[^1].SetResult();

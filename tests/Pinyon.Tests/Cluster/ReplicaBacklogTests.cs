@@ -127,7 +127,7 @@ public sealed class ReplicaBacklogTests
             return Task.FromResult(Sent.Count <= refusals ? writes : []);
         }
 
-        public void Skip(int count)
+        public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
         {
         }
     }

@@ -53,7 +53,7 @@ public sealed class ReplicaQueueTests
     }
 
     [Fact]
-    public void Add_BeyondItsBound_IsCountedAndDropped()
+    public void Add_BeyondItsBound_CountsAsMissed()
     {
         var source = new HeldReplicaSource();
         _queue.Add(source, Writes(1));
@@ -137,6 +137,6 @@ public sealed class ReplicaQueueTests
         public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
             MemberLink replica, IReadOnlyList<ReplicaWrite> writes) => Task.FromResult(writes);
 
-        public void Skip(int count) => Skipped += count;
+        public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
     }
 }

@@ -31,6 +31,23 @@ public sealed class HandoffFaultTests
     });
 
     [Fact]
+    public void Gift_RepeatedToAMemberThatHasBegunToLeave_IsConfirmedAgain() => Run("abc", async cluster =>
+    {
+        PeerRequest? gift = null;
+        cluster.Transport.BeforeDelivery = (to, request) =>
+        {
+            if (to.Name is "b" && IsGift(request)) gift = request;
+            return default;
+        };
+        await cluster['a'].LeaveAsync();
+        _ = cluster['b'].LeaveAsync();
+
+        PeerReply again = await cluster['b'].Handler.AnswerAsync(gift!, Cancellation);
+
+        again.Results[0].Value.ToArray().ShouldBe(gift!.Items[0].Value.ToArray());
+    });
+
+    [Fact]
     public void Entries_ThatAreReadMost_GoFirst() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);

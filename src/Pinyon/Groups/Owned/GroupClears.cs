@@ -130,7 +130,7 @@ internal sealed class GroupClears(
     void IViewObserver.Outdated(ClusterView view, MemberLink link)
     {
         // One that leaves has brought what it had; and one may be down again before it had all that was written here.
-        if (link.IsLeaving || !link.Missed.IsEmpty) return;
+        if (link.IsLeaving || !link.Missed.IsSettled) return;
         SlotSet slots = view.OwnedBy(link) - view.Kept(replicas) - SpareOf(view);
         if (!slots.IsEmpty) floors.RaiseSlots(slots, HybridClock.Subtract(node.Clock.Now, LinkPing.SettlingTime));
     }

@@ -237,12 +237,14 @@ internal sealed class GossipNode
     {
         _table.Forget(_time);
         HashSet<HostPort> living = [.. _table.All.Where(r => r.Member.IsLiving).Select(r => r.Member.Address)];
-        GossipPeer[] missing =
-        [
-            .. _seeds.Where(seed => !living.Contains(seed)).Select(seed => new GossipPeer(seed)),
-            .. _table.All.Where(r => r.State is MemberState.Dead).Select(r => GossipPeer.Of(r.Member)),
-        ];
-        _random.Shuffle(missing);
+        GossipPeer[] seeds = [.. _seeds.Where(seed => !living.Contains(seed)).Select(seed => new GossipPeer(seed))];
+        GossipPeer[] dead = [.. _table.Dead.Select(GossipPeer.Of)];
+
+        // The other side of a split has died last. The many that have died for good must not crowd it out, nor seeds.
+        _random.Shuffle(seeds);
+        GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
+        _random.Shuffle(others);
+        GossipPeer[] missing = [.. seeds.Take(1), .. dead.Take(2), .. others];
         foreach (GossipPeer peer in missing.Take(GossipTimes.Contacts)) _outbox.Send(peer, GossipKind.Pull);
 
         if (!HasJoined && _time < GossipTimes.Join)

@@ -35,6 +35,13 @@ internal sealed class MemberTable
 
     public IEnumerable<Rumor> All => _entries.Values.Select(entry => entry.Rumor);
 
+    /// <summary>The members that count as dead, the latest death first.</summary>
+    public IEnumerable<Member> Dead =>
+        Gone.Where(entry => entry.Rumor.State is MemberState.Dead).Select(entry => entry.Rumor.Member);
+
+    private IEnumerable<Entry> Gone =>
+        _entries.Values.Where(entry => entry.Place < 0).OrderByDescending(entry => entry.Since);
+
     public Rumor? Find(string name) => _entries.GetValueOrDefault(name)?.Rumor;
 
     /// <summary>Keeps a rumor if it beats what is known.</summary>
@@ -75,12 +82,13 @@ internal sealed class MemberTable
         ? []
         : [.. _suspects.Where(entry => entry.Suspicion!.IsOver(now)).Select(entry => entry.Rumor)];
 
-    /// <summary>Forgets members that died or left long ago.</summary>
+    /// <summary>Forgets members that died or left long ago, or that would leave no room for new ones.</summary>
     public void Forget(long now)
     {
-        foreach ((string name, Entry entry) in _entries)
+        foreach ((int newer, Entry entry) in Gone.Index())
         {
-            if (entry.Place < 0 && now - entry.Since > GossipTimes.Remembered) _entries.Remove(name);
+            bool isOld = newer >= MaxMembers / 2 || now - entry.Since > GossipTimes.Remembered;
+            if (isOld) _entries.Remove(entry.Rumor.Name);
         }
     }
 

@@ -32,6 +32,29 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Split_AfterManyDeathsOfLongAgo_StillHealsInTwelveSeconds()
+    {
+        var world = new GossipWorld(1);
+        world.StartMany(2);
+        for (int i = 0; i < 100; i++)
+        {
+            SimulatedMember pod = world.Start($"pod{i}", world.Running[0].Address);
+            world.Run(2_000);
+            world.Kill(pod);
+            world.RunUntil(() => world.Agree(), 60_000);
+        }
+
+        for (int split = 0; split < 5; split++)
+        {
+            world.Passes = static (_, _) => false;
+            world.Run(90_000);
+
+            world.Passes = static (_, _) => true;
+            world.RunUntil(() => world.Agree(), 60_000).ShouldBeLessThanOrEqualTo(12_000);
+        }
+    }
+
+    [Fact]
     public void Split_ThatHeals_LetsNoSideLoseAMemberOfItsOwn()
     {
         for (int seed = 0; seed < 50; seed++)

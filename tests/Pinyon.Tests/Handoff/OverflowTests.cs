@@ -1,0 +1,102 @@
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Handoff;
+
+/// <summary>Entries move although tombstones or a backlog have had no room (R6, R8).</summary>
+public sealed class OverflowTests
+{
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void JoinAndLeave_AfterTombstonesWentEarly_LoseNothing(int replicas) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(replicas), async cluster =>
+        {
+            CacheKey[] keys = [.. Enumerable.Range(0, 1000).Select(i => new CacheKey($"key-{i}"))];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "old");
+            await FloodAsync(cluster, 'a');
+            cluster.Start("b", "ab");
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(10_000);
+
+            await cluster['b'].LeaveAsync(CancellationToken.None);
+            await cluster.StopAsync('b');
+            await cluster.ChangeAsync("a");
+
+            foreach (CacheKey key in keys) (await cluster.GetAsync('a', key)).ShouldBe("old", $"{key}");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_ReplacesAnEntryBelowTheOwnersFloor() => RunCut(async (cluster, key) =>
+    {
+        await cluster.SetAsync('a', key, "instead");
+        await cluster.PassAsync(10);
+        await FloodAsync(cluster, 'b', key);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBe("instead");
+    });
+
+    [Fact]
+    public void Write_OfAStandIn_StaysRemovedWhenTheOwnersTombstoneWentEarly() => RunCut(async (cluster, key) =>
+    {
+        await OverflowBacklogAsync(cluster, key);
+        await cluster.SetAsync('a', key, "instead");
+        await cluster.PassAsync(10);
+        await cluster.On('b').RemoveAsync(key);
+        await FloodAsync(cluster, 'b', key);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData("instead")]
+    [InlineData(null)]
+    public void Writes_OfAStandIn_BeyondItsBacklog_ReachTheOwner(string? value) => RunCut(async (cluster, key) =>
+    {
+        await OverflowBacklogAsync(cluster, key);
+        if (value is null) await cluster.On('a').RemoveAsync(key);
+        else await cluster.SetAsync('a', key, value);
+        await cluster.PassAsync(10_000);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBe(value);
+        cluster['a'].View.Links[0].Missed.Forgotten.ShouldBePositive();
+    });
+
+    /// <summary>Removes more keys than the node has room for tombstones; all in the slot of one key, if it is given.
+    /// </summary>
+    private static async Task FloodAsync(ChangingCluster cluster, char name, CacheKey? beside = null)
+    {
+        for (int i = 0; i < 20_000; i++) await cluster.On(name).RemoveAsync($"{beside}gone-{i}");
+        cluster.On(name).Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
+    }
+
+    /// <summary>Fills it with ever shorter keys, until no further one fits.</summary>
+    private static async Task OverflowBacklogAsync(ChangingCluster cluster, CacheKey beside)
+    {
+        foreach (int length in (int[])[60_000, 1000, 0])
+        {
+            for (int i = 0; i < 150; i++) await cluster.SetAsync('a', $"{beside}{i}".PadRight(length), "");
+        }
+    }
+
+    private static Task HealAsync(ChangingCluster cluster)
+    {
+        cluster.SetLinks("a", "b", InProcessLink.Up);
+        return cluster.PassAsync(20_000);
+    }
+
+    private static void RunCut(Func<ChangingCluster, CacheKey, Task> test) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = $"{{{ChangingCluster.KeyOf(("ab", 'b'))}}} and all that begin so share a slot";
+            await cluster.SetAsync('a', key, "old");
+            cluster.SetLinks("a", "b", InProcessLink.Silent);
+            await cluster['a'].PingAsync("b", CancellationToken.None);
+            await test(cluster, key);
+        });
+}
