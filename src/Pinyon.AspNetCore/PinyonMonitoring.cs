@@ -64,7 +64,7 @@ public static class PinyonMonitoring
 
     /// <summary>Maps the dashboard: members and slots, traffic, memory, hot keys, and one key explained.</summary>
     /// <remarks>It shows keys, but never values. It answers 403 until you call <c>RequireAuthorization</c> or
-    /// <c>AllowAnonymous</c> on the result, except in Development under localhost or an IP address.</remarks>
+    /// <c>AllowAnonymous</c> on the result, except in Development for clients on the same machine.</remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="prefix">Its path.</param>
     /// <param name="removePolicy">The authorization policy of users who may remove a key; null: it is read-only.

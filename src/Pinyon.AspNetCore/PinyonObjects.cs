@@ -17,13 +17,13 @@ public static class PinyonObjects
     private const string HybridGroup = "hybrid";
 
     /// <summary>Makes the cluster the application's <see cref="HybridCache"/>, in the group <c>hybrid</c>.</summary>
-    /// <remarks>It replaces one that was added before, and does not read that one's options.</remarks>
+    /// <remarks>It replaces one that was added before, and does not read that one's options. A node with a key adds it
+    /// by that key.</remarks>
     public static PinyonBuilder AddHybridCache(
         this PinyonBuilder builder, Action<PinyonHybridCacheOptions>? configure = null)
     {
-        Func<IServiceProvider, HybridCache> make = Prepare(builder, HybridGroup, Options.DefaultName, configure);
-        builder.Services.RemoveAll<HybridCache>().AddSingleton(make);
-        return builder;
+        ArgumentNullException.ThrowIfNull(builder);
+        return AddCache(builder, builder.Key, HybridGroup, configure);
     }
 
     /// <summary>Adds a <see cref="HybridCache"/> as a keyed service, with entries and tags of its own.</summary>
@@ -35,9 +35,8 @@ public static class PinyonObjects
     {
         string name = $"{serviceKey}";
         ArgumentException.ThrowIfNullOrWhiteSpace(name, nameof(serviceKey));
-        Func<IServiceProvider, HybridCache> make = Prepare(builder, $"{HybridGroup}-{name}", name, configure);
-        builder.Services.RemoveAllKeyed<HybridCache>(serviceKey).AddKeyedSingleton(serviceKey, (all, _) => make(all));
-        return builder;
+        ArgumentNullException.ThrowIfNull(builder);
+        return AddCache(builder, serviceKey, $"{HybridGroup}-{name}", configure);
     }
 
     /// <summary>Adds a group of objects: the service <see cref="TypedGroup{T}"/>, by its name as key, and without a key
@@ -92,10 +91,10 @@ public static class PinyonObjects
         return builder;
     }
 
-    private static Func<IServiceProvider, HybridCache> Prepare(
-        PinyonBuilder builder, string group, string name, Action<PinyonHybridCacheOptions>? configure)
+    private static PinyonBuilder AddCache(
+        PinyonBuilder builder, object? key, string group, Action<PinyonHybridCacheOptions>? configure)
     {
-        ArgumentNullException.ThrowIfNull(builder);
+        string name = $"{key}";
         IServiceCollection services = builder.AddGroup(group).Services.AddLogging().AddMetrics();
         services.TryAddSingleton<ValueCodecs>();
         services.TryAddSingleton<PinyonHybridCache.Maker>(static (cached, options, all) =>
@@ -103,10 +102,12 @@ public static class PinyonObjects
         if (configure is not null) services.Configure(name, configure);
         builder.Options.Configure<IOptionsFactory<PinyonHybridCacheOptions>>((node, options) =>
             node.HybridCaches[group] = options.Create(name));
-        return all => all.GetRequiredService<PinyonHybridCache.Maker>()(
-            GroupOf(all, builder, group),
-            all.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(builder.Key).HybridCaches[group],
-            all);
+        services.RemoveAllKeyed<HybridCache>(key).AddKeyedSingleton(key, (all, _) =>
+            all.GetRequiredService<PinyonHybridCache.Maker>()(
+                GroupOf(all, builder, group),
+                all.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(builder.Key).HybridCaches[group],
+                all));
+        return builder;
     }
 
     private static Group GroupOf(IServiceProvider services, PinyonBuilder builder, string name) =>

@@ -16,6 +16,7 @@ internal static class DashboardAccess
     public static RequestDelegate Guard(RequestDelegate answer) => context =>
         context.GetEndpoint()!.Metadata.Any(rule => rule is IAuthorizeData or IAllowAnonymous)
         || (context.RequestServices.GetRequiredService<IHostEnvironment>().IsDevelopment()
+            && context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
             && NeedsNoDns(context.Request.Host.Host))
             ? answer(context)
             : DashboardApi.RefuseAsync(context, StatusCodes.Status403Forbidden, Undecided);

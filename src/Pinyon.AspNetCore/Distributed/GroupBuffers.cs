@@ -58,8 +58,8 @@ internal static class GroupBuffers
         {
             while (value.Length - value.Position is > 0 and var left)
             {
-                Memory<byte> room = destination.GetMemory((int)Math.Min(left, Piece));
-                destination.Advance(await value.ReadAsync(room, cancellationToken));
+                Memory<byte> buffer = destination.GetMemory((int)Math.Min(left, Piece));
+                destination.Advance(await value.ReadAsync(buffer, cancellationToken));
             }
         }
         catch (IOException fault)

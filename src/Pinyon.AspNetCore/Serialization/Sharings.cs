@@ -23,7 +23,7 @@ internal static class Sharings
         || (type.IsSealed && type.GetCustomAttribute<ImmutableObjectAttribute>() is { Immutable: true })
         || (type.IsValueType && IsFlat(type));
 
-    // Native AOT has fields that reflection does not show. What is disposed may own what a number stands for.
+    // Native AOT has fields that reflection does not show. A number in a disposable type may be a handle.
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A field that is trimmed holds nothing.")]
     private static bool IsFlat(Type type) => RuntimeFeature.IsDynamicCodeSupported
         && !type.IsAssignableTo(typeof(IDisposable))

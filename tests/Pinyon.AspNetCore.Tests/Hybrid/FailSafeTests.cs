@@ -91,6 +91,17 @@ public sealed class FailSafeTests
     });
 
     [Fact]
+    public void SoftTimeout_ThatALoadHasPassed_DelaysNoLaterCaller() => Run(async trio =>
+    {
+        var soft = new PinyonEntryOptions { FactorySoftTimeout = Second };
+        await trio.PassAsync(10);
+
+        for (int i = 0; i < 3; i++) (await trio.GetAsync(trio.A, "new", 8, soft)).ShouldBe("last");
+
+        trio.Seconds.ShouldBe(11, tolerance: 0.01);
+    });
+
+    [Fact]
     public void PrivateLastValue_BesideAnUnreadableEntry_IsLoadedAtOnce() => Run(async trio =>
     {
         await trio.B.SetAsync(Key, 17);

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.Testing;
 
@@ -215,6 +217,62 @@ public sealed class FirstLevelTests
         await early;
         (await trio.GetAsync(trio.A, null, options: Private)).ShouldBe("new");
     });
+
+    [Fact]
+    public void PrivateSet_DuringALoad_Stays() => Trio.Run(async trio =>
+    {
+        Task<string> early = trio.GetAsync(trio.A, "old", 0.2);
+        await trio.PassAsync(0.1);
+
+        await trio.A.SetAsync(Key, "new", Private);
+
+        await early;
+        (await trio.GetAsync(trio.A, null)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void PrivateSet_DuringARead_Stays() => Trio.Run(async trio =>
+    {
+        await trio.Owner.SetAsync(Key, "old");
+        trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(10));
+        Task<string> early = trio.GetAsync(trio.A, null);
+
+        await trio.A.SetAsync(Key, "new", Private);
+
+        await early;
+        (await trio.GetAsync(trio.A, null)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void Caches_OfNodesWithKeys_HaveTheseKeysAndOptionsOfTheirOwn()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        IServiceCollection services = builder.Services;
+        builder.AddPinyon("a").AddHybridCache(options => options.MaximumKeyLength = 1);
+        builder.AddPinyon("b").AddHybridCache(options => options.MaximumPayloadBytes = 1);
+
+        services.Where(service => service.ServiceType == typeof(HybridCache)).Select(service => service.ServiceKey)
+            .ShouldBe(["a", "b"]);
+        using ServiceProvider all = services.BuildServiceProvider();
+        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaximumKeyLength.ShouldBe(1024);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Flags_OfAPrefixOrByDefault_SkipTheFirstLevel(bool isOfPrefix) => Trio.Run(
+        async trio =>
+        {
+            for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
+
+            (trio.Loads, trio.Count(HybridEventKind.LocalHit)).ShouldBe((1, 0));
+        },
+        options =>
+        {
+            var far = new PinyonEntryOptions { Flags = HybridCacheEntryFlags.DisableLocalCacheRead };
+            if (isOfPrefix) options.EntryOptionsByPrefix[Key] = far;
+            else options.DefaultEntryOptions = far;
+        });
 
     [Theory]
     [InlineData(10, 1_000_000)]

@@ -8,6 +8,7 @@ using Pinyon.Versions;
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
 /// <summary>HybridCache over sockets, with callers on many threads.</summary>
+[Collection(typeof(StarvedPoolTests))]
 public sealed class RealThreadsTests
 {
     [Fact]

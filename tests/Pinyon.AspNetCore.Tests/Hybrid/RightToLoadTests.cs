@@ -24,6 +24,31 @@ public sealed class RightToLoadTests
     });
 
     [Fact]
+    public void Factory_ThatARemovalHasDetached_IsStillCancelledWithItsLastCaller() => Trio.Run(async trio =>
+    {
+        using var callers = new CancellationTokenSource();
+        CancellationToken given = default;
+        Task[] both = [GetAsync(), GetAsync()];
+        await trio.PassAsync(0.1);
+        await trio.A.RemoveAsync(Trio.Key);
+        await trio.PassAsync(0.1);
+
+        callers.Cancel();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(both));
+        given.IsCancellationRequested.ShouldBeTrue();
+
+        async Task GetAsync() => await trio.A.GetOrCreateAsync(Trio.Key, LoadAsync, cancellationToken: callers.Token);
+
+        async ValueTask<string> LoadAsync(CancellationToken token)
+        {
+            given = given.CanBeCanceled ? given : token;
+            await trio.PassAsync(5);
+            return "late";
+        }
+    });
+
+    [Fact]
     public void Factory_ThatThrows_FailsItsOwnInstanceAndPassesTheRightAtOnce() => Trio.Run(async trio =>
     {
         Task<string>[] failing = [trio.GetAsync(trio.A, null, 1), trio.GetAsync(trio.A, "joined")];

@@ -88,10 +88,16 @@ public sealed class DashboardTests(Chromium chromium)
     [InlineData("Development", "shop.dev.localhost", HttpStatusCode.OK)]
     [InlineData("Development", "[::1]:5000", HttpStatusCode.OK)]
     [InlineData("Development", "localhost.example", HttpStatusCode.Forbidden)]
+    [InlineData("Development", "localhost", HttpStatusCode.Forbidden, "192.0.2.7")]
     public async Task Application_ThatSaysNothingOfAccess_ShowsItOnlyInDevelopment(
-        string name, string host, HttpStatusCode expected)
+        string name, string host, HttpStatusCode expected, string client = "::ffff:127.0.0.1")
     {
         await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), name);
+        web.App.Use((context, next) =>
+        {
+            context.Connection.RemoteIpAddress = IPAddress.Parse(client);
+            return next(context);
+        });
         web.App.MapPinyonDashboard();
         web.Client.DefaultRequestHeaders.Host = host;
         await web.StartAsync();

@@ -189,7 +189,8 @@ internal sealed class HybridLoad<T>(
                 ? await AskAsync(PeerOperation.Deliver, payload with { Expected = _ticket })
                 : await AskAsync(PeerOperation.Release, ReleaseOf(marks) with { Tags = life.Tags });
             isCurrent = answer is { Status: not PeerStatus.NotFound };
-            if (answer is { Status: PeerStatus.Stored }) _levels.Keep(call, entry!, version);
+            bool isStored = answer is { Status: PeerStatus.Stored };
+            if (isStored) parts.Flights.TryKeep(flight, () => _levels.Keep(call, entry!, version));
         }
 
         if (isCurrent && item is not null && !call.WritesCluster && call.WritesLocal)

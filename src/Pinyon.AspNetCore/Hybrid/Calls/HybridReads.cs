@@ -30,43 +30,56 @@ internal sealed class HybridReads(HybridParts parts)
         }
 
         (long arrival, long began) = (_flights.Arrive(), _levels.Now);
-        for (LocalFlight? flight = null; ;)
+        LocalFlight? flight = null;
+        bool goesOn = false;
+        try
         {
-            // 1. Each caller looks for itself, so it sees every write that ended before it came.
-            Lookup<T> found = await _levels.FindAsync<T>(call, cancellationToken);
-            if (flight is null) Note(found.IsHit ? found.Kind : HybridEventKind.Miss, call);
-            if (found.IsHit)
+            while (true)
             {
-                if (found.Entry!.TakeRefresh(began)) Refresh(call, factory, found);
-                return found.Value;
+                // 1. Each caller looks for itself, so it sees every write that ended before it came.
+                Lookup<T> found = await _levels.FindAsync<T>(call, cancellationToken);
+                if (flight is null) Note(found.IsHit ? found.Kind : HybridEventKind.Miss, call);
+                if (found.IsHit)
+                {
+                    if (found.Entry!.TakeRefresh(began)) Refresh(call, factory, found);
+                    return found.Value;
+                }
+
+                // 2. Join the key's flight or start it. Its own factory does neither, and runs without the cache.
+                if (RunningFactory.Depth(parts, call.Text) > 0)
+                {
+                    using var nested = RunningFactory.Enter(parts, call.Text);
+                    return await factory(new PinyonEntryContext(call.Options), cancellationToken);
+                }
+
+                bool isNew = false;
+                bool stays = flight?.StillServes(arrival) == true;
+                if (!stays)
+                {
+                    _flights.Leave(flight, goesOn: false);
+                    flight = Join(call, factory, found, out isNew);
+                }
+
+                // 3. Wait. What the flight brings may be older than this caller (LocalFlights).
+                Task end = isNew ? flight!.Landed.Task : stays ? flight!.Due.Task : flight!.Detached.Task;
+                TimeSpan patience = PatienceOf(call, found, flight, began);
+                bool hasEnded = await end.EndsWithinAsync(patience, parts.Time, cancellationToken);
+                await Task.Yield();   // a caller that blocks does not delay the others
+                if (!hasEnded)
+                {
+                    goesOn = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
+                    return TimeOut(call, found, flight);
+                }
+
+                if (!flight.Landed.Task.IsCompleted || arrival > flight.CurrentFor) continue;
+                var outcome = (FlightOutcome<T>)await flight.Landed.Task;
+                bool isSaved = outcome.Fault is not null && HasFailSafe(call, found);
+                return isSaved ? FailSafe(call, found) : outcome.Read(isNew);
             }
-
-            // 2. Join the key's flight or start it. Its own factory does neither, and is answered without the cache.
-            if (RunningFactory.Depth(parts, call.Text) > 0)
-            {
-                using var nested = RunningFactory.Enter(parts, call.Text);
-                return await factory(new PinyonEntryContext(call.Options), cancellationToken);
-            }
-
-            // A flight that a write has detached still serves the callers that came before it began.
-            bool isNew = false;
-            bool stays = flight is { Due.Task.IsCompleted: false } or { Landed.Task.IsCompleted: true }
-                && arrival <= flight.CurrentFor;
-            flight = stays ? _flights.Rejoin(flight!) : Join(call, factory, found, out isNew);
-
-            // 3. Wait. What the flight brings may be older than this caller (LocalFlights).
-            Task end = isNew ? flight.Landed.Task : stays ? flight.Due.Task : flight.Detached.Task;
-            if (!await EndsInTimeAsync(call, flight, end, PatienceOf(call, found, began), cancellationToken))
-            {
-                Note(HybridEventKind.FactoryTimedOut, call);
-                return HasFailSafe(call, found)
-                    ? FailSafe(call, found)
-                    : throw new TimeoutException($"'{call.Text}' was not loaded within the time that the call allows.");
-            }
-
-            if (!flight.Landed.Task.IsCompleted || arrival > flight.CurrentFor) continue;
-            var outcome = (FlightOutcome<T>)await flight.Landed.Task;
-            return outcome.Fault is not null && HasFailSafe(call, found) ? FailSafe(call, found) : outcome.Read(isNew);
+        }
+        finally
+        {
+            _flights.Leave(flight, goesOn);
         }
     }
 
@@ -88,30 +101,24 @@ internal sealed class HybridReads(HybridParts parts)
         if (isNew) Note(HybridEventKind.EagerRefresh, call);
     }
 
-    private async ValueTask<bool> EndsInTimeAsync(
-        HybridCall call, LocalFlight flight, Task end, TimeSpan patience, CancellationToken cancellationToken)
-    {
-        bool goesOn = false;
-        try
-        {
-            bool hasEnded = await end.EndsWithinAsync(patience, parts.Time, cancellationToken);
-            goesOn = hasEnded || call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
-            await Task.Yield();   // a caller that blocks does not delay the others
-            return hasEnded;
-        }
-        finally
-        {
-            _flights.Leave(flight, goesOn);
-        }
-    }
-
     // A caller waits for two flights at most, unless others keep overtaking them.
-    private TimeSpan PatienceOf<T>(HybridCall call, in Lookup<T> found, long began)
+    private TimeSpan PatienceOf<T>(HybridCall call, in Lookup<T> found, LocalFlight flight, long began)
     {
         long longest = 2 * EntryLife.Milliseconds(parts.LongestLoad, 0);
         long hard = Math.Min(longest, EntryLife.Milliseconds(call.Options.FactoryHardTimeout, longest));
-        long soft = HasFailSafe(call, found) ? EntryLife.Milliseconds(call.Options.FactorySoftTimeout, hard) : hard;
+        long soft = !HasFailSafe(call, found) || call.Options.FactorySoftTimeout is null ? hard
+            : flight.IsSlow ? 0
+            : EntryLife.Milliseconds(call.Options.FactorySoftTimeout, hard);
         return TimeSpan.FromMilliseconds(Math.Max(0, began + Math.Min(soft, hard) - _levels.Now));
+    }
+
+    private T TimeOut<T>(HybridCall call, in Lookup<T> found, LocalFlight flight)
+    {
+        flight.IsSlow = true;
+        Note(HybridEventKind.FactoryTimedOut, call);
+        return HasFailSafe(call, found)
+            ? FailSafe(call, found)
+            : throw new TimeoutException($"'{call.Text}' was not loaded within the time that the call allows.");
     }
 
     private bool HasFailSafe<T>(HybridCall call, in Lookup<T> found) =>

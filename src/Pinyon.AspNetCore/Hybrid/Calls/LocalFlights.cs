@@ -38,16 +38,10 @@ internal sealed class LocalFlights
         }
     }
 
-    /// <summary>Waits again for a flight that went on when the caller left it.</summary>
-    public LocalFlight Rejoin(LocalFlight flight)
-    {
-        lock (_lock) flight.Waiters++;
-        return flight;
-    }
-
     /// <summary>A caller waits no longer. The last one cancels the factory, unless one wants it to go on.</summary>
-    public void Leave(LocalFlight flight, bool goesOn)
+    public void Leave(LocalFlight? flight, bool goesOn)
     {
+        if (flight is null || flight.Landed.Task.IsCompleted) return;
         lock (_lock)
         {
             flight.GoesOn |= goesOn;

@@ -89,7 +89,9 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
             return Read(known, HybridEventKind.Hit, now);
         }
 
-        if (result.Status is PeerStatus.Found && call.ReadsCluster
+        // A private value may have been set while the answer was on its way.
+        bool isPrivate = known is { Private: not null } && known.IsCurrent(now);
+        if (result.Status is PeerStatus.Found && call.ReadsCluster && !(isPrivate && now < known!.ExpiresAt)
             && payloads.Read(call, result, now, out T value) is { } entry)
         {
             entry.Confirm(permit, result.IsExpired);
@@ -98,11 +100,7 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
             return Judge(entry, value, HybridEventKind.Hit, now);
         }
 
-        if (known is { Private: not null } && known.IsCurrent(now))
-        {
-            return Read(known, HybridEventKind.LocalHit, now) with { Version = result.Version };
-        }
-
+        if (isPrivate) return Read(known!, HybridEventKind.LocalHit, now) with { Version = result.Version };
         first.Remove(known);
         return Nothing<T>(result.Version);
     }
