@@ -5,6 +5,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 readonly results=artifacts/test-results tools=artifacts/test-tools
+readonly counts=$results/counts # a line for each project: passed, failed, skipped
 # Pinyon.Deploy.Tests leaves the executable of its image here, so that it is compiled only once.
 readonly from_image=artifacts/native/image/pinyon-server
 
@@ -172,10 +173,8 @@ skipped() {
     ' "$1" | sed -e 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&#xD;//g; s/&amp;/\&/g' -e 's/^/  skipped /'
 }
 
-passed=0 failed=0 skipped=0
-
-# run NAME PROJECT [ARGUMENT]...: runs tests of one project, prints a line and adds to the three sums. What ran nothing,
-# or broke off, counts as a failure.
+# run NAME PROJECT [ARGUMENT]...: runs tests of one project, prints a line and notes its counts. What ran nothing, or
+# broke off, counts as a failure.
 run() {
     local name=$1 project=$2 trx=$results/$1.trx began=$SECONDS code=0 total ok bad left note=
     rm -f "$trx"
@@ -195,7 +194,29 @@ run() {
         skipped "$trx"
     fi
     echo "$name: $ok passed, $bad failed, $left skipped$note ($((SECONDS - began)) s)"
-    passed=$((passed + ok)) failed=$((failed + bad)) skipped=$((skipped + left))
+    echo "$ok $bad $left" >>"$counts"
+}
+
+# Real clusters mostly wait. Tests that only compute run beside them, with what the processors have left.
+run_all() {
+    local name beside=() log=$results/beside.log
+    for name in "$@"; do
+        if [[ $* == *Cluster* && $name =~ Simulation|Store ]]; then
+            beside+=("$name")
+        elif [[ $name == *Cluster* ]]; then
+            (
+                renice -n 10 -p $BASHPID >/dev/null
+                for name in "${beside[@]}"; do run "$name" "$name"; done
+            ) >"$log" 2>&1 &
+            run "$name" "$name"
+            wait $! || echo 0 1 0 >>"$counts"
+            cat "$log"
+        elif [[ $name == native ]]; then
+            run_native
+        else
+            run "$name" "$name"
+        fi
+    done
 }
 
 # The tests of what clients use, with the native executable.
@@ -209,14 +230,14 @@ run_native() {
         cp "$from_image" artifacts/native/pinyon-server
     elif echo "Building the native executable" && ! ./build.sh native >"$log" 2>&1; then
         cat "$log"
-        failed=$((failed + 1))
+        echo 0 1 0 >>"$counts"
         return
     fi
     PINYON_PROGRAM=$PWD/artifacts/native/pinyon-server run native Pinyon.Cluster.Tests --filter Program=native
 }
 
 main() {
-    local filter=${1-} selected name
+    local filter=${1-} selected
     case $filter in
         -h | --help) usage && return ;;
         -*) usage >&2 && return 2 ;;
@@ -228,22 +249,20 @@ main() {
     fi
 
     mkdir -p "$results"
-    rm -f "$from_image"
+    rm -f "$from_image" "$counts"
     install_what_tests_need "$selected"
     [[ $selected != *Deploy* ]] || install_deploy_tools
     [[ $selected != *Cluster* ]] || unpack_promtool
     choose_python
     if build; then
-        for name in $selected; do
-            if [[ $name == native ]]; then run_native; else run "$name" "$name"; fi
-        done
+        # shellcheck disable=SC2086 # one word per project
+        run_all $selected
     else
         echo "The build failed."
-        failed=1
+        echo 0 1 0 >>"$counts"
     fi
-    echo
-    echo "$passed passed, $failed failed, $skipped skipped"
-    ((failed == 0))
+    awk '{ passed += $1; failed += $2; skipped += $3 }
+        END { printf "\n%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 }' "$counts"
 }
 
 main "$@"

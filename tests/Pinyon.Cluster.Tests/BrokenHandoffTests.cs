@@ -9,13 +9,12 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
 {
     private const string Alone = "broken hand-off";
 
-    /// <summary>As many as take a second or more to hand over.</summary>
-    private const int Entries = 200_000;
+    private const int Entries = 40_000;
 
     private const int EntriesPerRequest = 1_000;
 
     /// <summary>Makes a hand-off last half a minute or more, so that it cannot end before the kill.</summary>
-    private static readonly string[] Slowly = ["--handoff-rate", "64KB"];
+    private static readonly string[] Slowly = ["--handoff-rate", "16KB"];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -66,7 +65,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
     public async Task Node_ThatHasTooLittleTimeToHandOver_EndsAndSaysWhatStays()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        await StartAsync(cluster, cluster.Nodes, "--handoff-time", "200ms", "--drain-time", "1s");
+        await StartAsync(cluster, cluster.Nodes, ["--handoff-time", "200ms", "--drain-time", "1s", .. Slowly]);
         await FillAsync(cluster);
 
         RunningProcess leaving = cluster.Nodes[1].Process;

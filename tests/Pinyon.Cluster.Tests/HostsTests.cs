@@ -26,17 +26,17 @@ public sealed class HostsTests(ITestOutputHelper output)
         using var load = new SteadyLoad(others, PerSecond);
         output.WriteLine($"before: {await load.RunAsync(TimeSpan.FromSeconds(4))}");
 
-        Task<SteadyLoad.Report> running = load.RunAsync(TimeSpan.FromSeconds(12));
-        await load.UnderWay.WaitAsync(Cancellation);
-        network.CutOff(network.Hosts[2]);
-        await Task.WhenAll(others.Select(node => cluster.SeesAsync(node, 2)));
-        network.Heal();
-        await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
-        SteadyLoad.Report report = await running;
+        SteadyLoad.Report report = await load.RunDuringAsync(async () =>
+        {
+            network.CutOff(network.Hosts[2]);
+            await Task.WhenAll(others.Select(node => cluster.SeesAsync(node, 2)));
+            network.Heal();
+            await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
+            await cluster.SettledAsync();
+        });
         output.WriteLine($"cut off, and back: {report}");
 
         report.Failed.ShouldBeEmpty();
-        await cluster.SettledAsync();
         await ShouldAllBeAsync(cluster, load.Kept, HttpStatusCode.OK);
     }
 

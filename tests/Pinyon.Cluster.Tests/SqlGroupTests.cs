@@ -25,7 +25,8 @@ public sealed class SqlGroupTests : IDisposable
             : $""" "From": "{kind}", "ConnectionFile": "{_file}" """;
         string groups = $$"""
             { "users": { {{from}}, "Query": "SELECT v FROM t WHERE k = @key;" },
-              "huge": { {{from}}, "Query": "SELECT {{huge}} FROM t WHERE k = @key", "MaxLoad": "1KB" } }
+              "huge": { {{from}}, "Query": "SELECT {{huge}} FROM t WHERE k = @key",
+                        "MaxLoad": "1KB", "LoadTimeout": "25s" } }
             """;
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--groups", groups, "--request-timeout", "30s", "--log-level", "debug");

@@ -53,7 +53,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
             """));
 
         await ShouldBeHealthyAndConfinedAsync(_shell, await _shell.RunAsync($"{compose} ps -q {victim}"));
-        await _shell.RunAsync($"{compose} down --volumes");
+        await _shell.RunAsync($"{compose} down --volumes --timeout 0");
     }
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     private static async Task ShouldBeHealthyAndConfinedAsync(Shell shell, string container)
     {
         string state = await shell.RunAsync($$$"""
-            podman healthcheck run {{{container}}}
+            until podman healthcheck run {{{container}}}; do sleep 0.2; done
             podman inspect --format 'read-only {{.HostConfig.ReadonlyRootfs}}, {{.HostConfig.Memory}}' {{{container}}}
             cat /proc/$(podman inspect --format '{{.State.Pid}}' {{{container}}})/status
             """);

@@ -38,7 +38,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     {
         var (a, b, before) = await StartTwoAsync();
         EtcdServer leader = await FindLeaderAsync();
-        string lease = (await leader.ControlAsync("lease", "grant", "2")).Split(' ')[1];
+        string lease = (await leader.ControlAsync("lease", "grant", "8")).Split(' ')[1];
         await leader.ControlAsync("put", KeyOf("gone"), """{"address":"gone.test:1"}""", "--lease", lease);
         await ShowsAsync(a, "a", "b", "gone");
         await ShowsAsync(b, "a", "b", "gone");

@@ -1,17 +1,17 @@
 namespace Pinyon.Server.Access;
 
-/// <summary>Who is answered on the paths of a dialect, where clients have tokens.</summary>
+/// <summary>The clients that may use a route, if the node has tokens.</summary>
 internal enum Audience
 {
-    /// <summary>Who may read, and with other methods than GET and HEAD who may write.</summary>
+    /// <summary>GET and HEAD need the right to read, other methods the right to write.</summary>
     Clients,
 
-    /// <summary>Who may write: on these paths GET changes something too.</summary>
+    /// <summary>All methods need the right to write: GET changes something too.</summary>
     Writers,
 
-    /// <summary>Who may see the cluster and change it.</summary>
+    /// <summary>Needs the right to see and change the cluster.</summary>
     Operators,
 
-    /// <summary>Strangers too. What they learn must be worth nothing.</summary>
+    /// <summary>Needs no token, so the answer must not reveal anything.</summary>
     Everybody,
 }

@@ -6,7 +6,7 @@ namespace Pinyon.Server.Http;
 
 /// <summary>Shows the end of a connection's input only when all that came before it has been looked at.</summary>
 /// <remarks>
-/// A pipe tells its end together with its last bytes, and the web server then refuses a body of known length, even if
+/// A pipe reports its end together with its last bytes, and the web server then refuses a body of known length, even if
 /// all of it is there.
 /// </remarks>
 internal sealed class EndLastReader(PipeReader input) : PipeReader

@@ -16,7 +16,7 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     /// <summary>Whether methods other than GET and HEAD are refused.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>Who is answered.</summary>
+    /// <summary>The clients that may use it.</summary>
     public Audience Audience { get; init; }
 
     /// <summary>Whether a path is one of them.</summary>

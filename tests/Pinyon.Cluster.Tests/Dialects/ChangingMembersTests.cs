@@ -22,6 +22,7 @@ public sealed class ChangingMembersTests : IDisposable
         await WorkDuringAsync(nodes[3].StartAsync(flags));
         await WorkDuringAsync(SettleAsync(4));
         Signals.SendKill(nodes[3].Process.Id);
+        await nodes[3].Process.ExitAsync(TestContext.Current.CancellationToken);
         await WorkDuringAsync(SettleAsync(3));
         Signals.SendTerminate(nodes[2].Process.Id);
         await WorkDuringAsync(nodes[2].Process.ExitAsync(TestContext.Current.CancellationToken));
@@ -58,6 +59,10 @@ public sealed class ChangingMembersTests : IDisposable
         };
         HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"POST {path}", body);
         answer.Status.ShouldBe(200, $"{answer}\n{node.Process.Output}");
+
+        // A second key is removed again, and must stay so.
+        await DialectCluster.AskAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
+        (await DialectCluster.AskAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
     }
 
     private async Task ReadAsync(ServerNode node, int i)
@@ -68,6 +73,7 @@ public sealed class ChangingMembersTests : IDisposable
         {
             HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"GET {path}k{i}");
             answer.Text.Replace("\\", "").ShouldContain(ValueOf(i), Case.Sensitive, $"{path}\n{node.Process.Output}");
+            (await DialectCluster.AskAsync(_client, node, $"GET {path}gone{i}")).Status.ShouldBe(404, path);
         }
     }
 }

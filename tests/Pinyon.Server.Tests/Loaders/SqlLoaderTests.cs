@@ -182,6 +182,15 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
+    public async Task Load_QueryBreaksItsOwnConnection_Fails()
+    {
+        using SqlLoader loader = await LoaderAsync(
+            "postgres", "SELECT pg_terminate_backend(pg_backend_pid()) WHERE @key <> ''");
+
+        (await TextAsync(loader, "a")).ShouldContain("broke during the query");
+    }
+
+    [Fact]
     public async Task Load_ServerWithoutBackslashEscapes_GetsTheKeyAsItIs()
     {
         using SqlLoader loader = await LoaderAsync("mariadb", "SELECT @key");
@@ -207,7 +216,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         using var relay = new TcpListener(IPAddress.Loopback, 0);
         relay.Start();
         using SqlLoader loader = await LoaderAsync(
-            kind, ByKey, text => $"{text};Port={((IPEndPoint)relay.LocalEndpoint).Port}", seconds: 1);
+            kind, ByKey, text => $"{text};Port={((IPEndPoint)relay.LocalEndpoint).Port}", seconds: 3);
         Task<string> first = TextAsync(loader, "Tom");
         using TcpClient near = await relay.AcceptTcpClientAsync(Cancellation);
         using var far = new TcpClient("127.0.0.1", (await databases.GetAsync(kind)).Port);

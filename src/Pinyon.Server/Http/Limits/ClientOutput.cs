@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>What a node writes to a client that may not read it.</summary>
+/// <summary>The output to a client, with a limit on how long it may stay unread.</summary>
 /// <remarks>
 /// A write waits only when the client does not read. The connection then counts as idle, so a new one can take its
 /// place; and it ends if the wait lasts. The same holds for the last bytes before the connection is closed.
