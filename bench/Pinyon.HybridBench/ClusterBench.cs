@@ -12,9 +12,11 @@ internal sealed class ClusterBench(Process[] instances) : IDisposable
         List<double> ratios = [];
         for (int round = -7; round < 5; round++)
         {
-            (double with, double without) = (await three.MixAsync("near"), await three.MixAsync("far"));
+            (double with, double fewCalls) = await three.MixAsync("near");
+            (double without, double allCalls) = await three.MixAsync("far");
             if (round < 0) continue;
-            Console.WriteLine($"reads per second of CPU: {with:N0} with first levels, {without:N0} without");
+            Console.WriteLine($"reads per second of CPU: {with:N0} with first levels, {without:N0} without; "
+                + $"calls to members for 100 reads: {100 * fewCalls:0} and {100 * allCalls:0}");
             ratios.Add(with / without);
         }
 
@@ -70,10 +72,11 @@ internal sealed class ClusterBench(Process[] instances) : IDisposable
     private async Task<double> SumAsync(string command) =>
         (await Task.WhenAll(instances.Select(instance => AskAsync(instance, command)))).Sum();
 
-    private async Task<double> MixAsync(string cache)
+    private async Task<(double ReadsPerCpuSecond, double CallsPerRead)> MixAsync(string cache)
     {
-        double before = await SumAsync("cpu");
-        return await SumAsync($"mix {cache}") / (await SumAsync("cpu") - before);
+        (double calls, double cpu) = (await SumAsync("calls"), await SumAsync("cpu"));
+        double reads = await SumAsync($"mix {cache}");
+        return (reads / (await SumAsync("cpu") - cpu), (await SumAsync("calls") - calls) / reads);
     }
 
     /// <summary>Sets a key, and lets all instances keep it.</summary>

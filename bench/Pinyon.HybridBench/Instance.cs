@@ -68,6 +68,7 @@ internal sealed class Instance(HybridCache near, HybridCache far)
         ["unreachable"] => (await Task.WhenAll(node.Members.Select(it => node.PingAsync(it.Name)))).Count(up => !up),
         ["entries"] => node.Group("hybrid").Statistics.Store.Entries,
         ["revoked"] => node.Group("hybrid").Statistics.Copies.Revoked,
+        ["calls"] => node.Statistics.PeerCalls,
         ["owns", var key] => node.OwnerOf(key).Name == node.Self.Name ? 1 : 0,
         ["mix", var cache] => await SumAsync(Callers, _ => MixAsync(cache is "near" ? near : far)),
         ["miss", var key] => await SumAsync(334, _ => near.GetOrCreateAsync(key, LoadAsync).AsTask()),

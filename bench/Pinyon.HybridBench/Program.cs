@@ -10,7 +10,8 @@ switch (args)
     case ["hits"]:
         Job job = Job.Default.WithToolchain(InProcessEmitToolchain.Instance)
             .WithIterationTime(TimeInterval.FromMilliseconds(150)).WithWarmupCount(10).WithIterationCount(12);
-        BenchmarkRunner.Run<Hits>(DefaultConfig.Instance.AddJob(job).WithArtifactsPath("artifacts/hits"));
+        BenchmarkRunner.Run(
+            [typeof(Hits), typeof(BareHit)], DefaultConfig.Instance.AddJob(job).WithArtifactsPath("artifacts/hits"));
         return 0;
     case ["reads"]:
         await ClusterBench.ReadsAsync();
