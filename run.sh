@@ -70,6 +70,7 @@ if [[ $project == *Demo ]]; then
     exec dotnet "$project/bin/Release/net10.0/Pinyon.Demo.dll"
 fi
 program=src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll
+[[ -e $program ]] || fail "nothing is built yet: run it once without SKIP_BUILD"
 server=(dotnet "$program")
 if [[ " $* " == *" --help "* ]]; then
     "${server[@]}" --help

@@ -5,7 +5,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 readonly results=artifacts/test-results tools=artifacts/test-tools
-readonly counts=$results/counts # a line for each project: passed, failed, skipped
+counts=$(mktemp) # a line for each project: passed, failed, skipped
+background=
+trap 'rm -f "$counts"; [[ -z $background ]] || kill -- "-$background" 2>/dev/null' EXIT
 # Pinyon.Deploy.Tests leaves the executable of its image here, so that it is compiled only once.
 readonly from_image=artifacts/native/image/pinyon-server
 
@@ -199,24 +201,32 @@ run() {
 
 # Real clusters mostly wait. Tests that only compute run beside them, with what the processors have left.
 run_all() {
-    local name beside=() log=$results/beside.log
+    local name beside=() others=() log=$results/beside.log
     for name in "$@"; do
-        if [[ $* == *Cluster* && $name =~ Simulation|Store ]]; then
-            beside+=("$name")
-        elif [[ $name == *Cluster* ]]; then
-            (
-                renice -n 10 -p $BASHPID >/dev/null
-                for name in "${beside[@]}"; do run "$name" "$name"; done
-            ) >"$log" 2>&1 &
-            run "$name" "$name"
-            wait $! || echo 0 1 0 >>"$counts"
-            cat "$log"
-        elif [[ $name == native ]]; then
+        if [[ $* == *Cluster* && $name =~ Simulation|Store ]]; then beside+=("$name"); else others+=("$name"); fi
+    done
+    for name in "${others[@]}"; do
+        if [[ $name == native ]]; then
             run_native
-        else
+        elif [[ $name != *Cluster* ]]; then
             run "$name" "$name"
+        else
+            set -m # a process group of its own, which ends with this script
+            run_gently "${beside[@]}" >"$log" 2>&1 &
+            background=$!
+            set +m
+            run "$name" "$name"
+            wait "$background" || echo 0 1 0 >>"$counts"
+            background=
+            cat "$log"
         fi
     done
+}
+
+run_gently() {
+    local name
+    renice -n 10 -p $BASHPID >/dev/null || true
+    for name in "$@"; do run "$name" "$name"; done
 }
 
 # The tests of what clients use, with the native executable.
@@ -249,7 +259,7 @@ main() {
     fi
 
     mkdir -p "$results"
-    rm -f "$from_image" "$counts"
+    rm -f "$from_image"
     install_what_tests_need "$selected"
     [[ $selected != *Deploy* ]] || install_deploy_tools
     [[ $selected != *Cluster* ]] || unpack_promtool

@@ -243,7 +243,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             new ScanCalls(caller, _views, _node));
     }
 
-    private void LookForTrouble() => _watch.Look(Statistics, View.TakeOtherRing(), _node.Time.Now);
+    private void LookForTrouble() => _watch.Look(Statistics, Ring, View.TakeOtherRing(), _node.Time.Now);
 
     private void Tick()
     {

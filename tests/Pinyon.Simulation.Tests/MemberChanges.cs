@@ -161,7 +161,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private Member[] WithOneLessOrMore()
     {
         Member[] gone = [.. world.Nodes.Select(node => node.Member).Except(_listed)];
-        bool isReturn = gone.Length > 0 && (_listed.Length == 2 || _random.Next(2) == 0);
+        bool isLeast = _listed.Count(member => member.Weight > 0) == 2;   // one alone could not hand over
+        bool isReturn = gone.Length > 0 && (isLeast || _random.Next(2) == 0);
         Member chosen = isReturn ? gone[_random.Next(gone.Length)] : _listed[_random.Next(_listed.Length)];
         return isReturn ? [.. _listed, chosen] : [.. _listed.Where(member => member != chosen)];
     }

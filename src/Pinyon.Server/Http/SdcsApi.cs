@@ -14,6 +14,9 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
 
     private static readonly byte[] End = [.. "}"u8];
 
+    private static readonly RequestFault NoKey = RequestFault.Bad(
+        """The key is empty: ask for /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
+
     public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
     {
         string method = context.Request.Method;
@@ -28,6 +31,7 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
             return Replies.WrongMethodAsync(context, path.IsEmpty ? "POST" : "GET, HEAD, DELETE");
         }
 
+        if (path.IsEmpty) return Replies.FaultAsync(context, NoKey);
         if (KeyPath.Decode(path, out CacheKey key) is { } fault)
         {
             return Replies.FaultAsync(context, fault);

@@ -73,8 +73,6 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
     /// <param name="now">The caller's clock.</param>
     public void Bury(uint replaced, scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        int floor = _register.Floors.NumberOf(key.Bytes);
-        if (options.Version <= _register.Floors.At(floor)) return;   // the floor says as much already
         if (replaced != 0) _register.Drop(replaced, key.Hash, RemovalReason.Replaced);
 
         WriteOptions lasting = options with { Idle = 0 };
@@ -87,7 +85,7 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         Weight added = new(charge, 0);
         if (!fits || !_room.Make(in plan, key, added, replaces: false, now))
         {
-            _register.Floors.Raise(floor, options.Version);
+            _register.Floors.Raise(_register.Floors.NumberOf(key.Bytes), options.Version);
             _register.Counters.TombstonesDroppedEarly++;
             return;
         }

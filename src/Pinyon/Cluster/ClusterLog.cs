@@ -23,10 +23,6 @@ internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserve
         NodeLog.LinkDown(node.Logger, name, address, words.TrimEnd('.'));
     }
 
-    public void Changing(ClusterView before, ClusterView after)
-    {
-    }
-
     public void Changed(ClusterView before, ClusterView after)
     {
         if (!node.Logger.IsEnabled(LogLevel.Information)) return;
@@ -40,7 +36,8 @@ internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserve
 
     private static string NameOf(Member member) => member.Name;
 
-    private static string Names(IEnumerable<Member> members) => string.Join(", ", members.Select(NameOf));
+    private static string Names(IEnumerable<Member> members) =>
+        string.Join(", ", members.Select(member => member.Weight > 0 ? member.Name : $"{member.Name} (owns nothing)"));
 
     private static IEnumerable<Member> Others(ClusterView view) => view.Members
         .Where(member => member.Name != view.Self.Name)

@@ -15,6 +15,11 @@ internal interface ILinkObserver
     /// <summary>The member cannot be reached any more.</summary>
     void Down(MemberLink link, PeerException reason);
 
+    /// <summary>The member has all of its backlog, but lacks writes for which that had no room.</summary>
+    void Behind(MemberLink link)
+    {
+    }
+
     /// <summary>The member is back for a while, and has what was written in its place.</summary>
     void Settled(MemberLink link)
     {

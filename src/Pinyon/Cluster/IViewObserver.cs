@@ -11,10 +11,11 @@ internal interface IViewObserver
     /// <summary>
     /// The new view is published, and no write that began in the old one is under way in a slot that moved away.
     /// </summary>
-    void Changed(ClusterView before, ClusterView after);
+    void Changed(ClusterView before, ClusterView after)
+    {
+    }
 
-    /// <summary>A member can be reached, or not any more. Called by the thread that noticed; must not block or throw.
-    /// </summary>
+    /// <summary>A member is up, down or behind. Called by the thread that noticed; must not block or throw.</summary>
     void Noticed(MemberLink link)
     {
     }

@@ -239,6 +239,9 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <summary>This node has written something in place of the member.</summary>
     public void NoteInstead(ulong version) => Atomic.Raise(ref _lastInstead, version);
 
+    /// <inheritdoc cref="ILinkObserver.Behind"/>
+    public void NoteBehind() => _observer.Behind(this);
+
     /// <summary>The member is back, and has what was written in its place.</summary>
     public void NoteSettled()
     {

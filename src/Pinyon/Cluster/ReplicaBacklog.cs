@@ -26,8 +26,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     private readonly Lock _lock = new();
     private readonly Dictionary<(IReplicaSource Source, CacheKey Key), ReplicaWrite> _waiting = [];
     private readonly HashSet<int> _owed = [];
+    private readonly Dictionary<IReplicaSource, ulong> _owedSince = [];
     private long _waitingBytes;
     private long _forgotten;
+    private long _reported;
     private volatile bool _isSending;
     private bool _isRefused;
     private bool _isEnded;
@@ -94,13 +96,21 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         if (isFirst) _ = SendAllAsync();
     }
 
+    /// <summary>The lowest version that is <see cref="Owed"/> of a group; the highest possible if none is.</summary>
+    public ulong OwedSince(IReplicaSource source)
+    {
+        lock (_lock) return _owedSince.GetValueOrDefault(source, ulong.MaxValue);
+    }
+
     /// <summary>The member has all that was <see cref="Owed"/>, unless further writes were forgotten since.</summary>
     /// <param name="forgotten"><see cref="Forgotten"/> when it began to get them.</param>
     public void Settle(long forgotten)
     {
         lock (_lock)
         {
-            if (forgotten == _forgotten) _owed.Clear();
+            if (forgotten != _forgotten) return;
+            _owed.Clear();
+            _owedSince.Clear();
         }
     }
 
@@ -144,6 +154,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             Return(source!, left);
             if (left.Count > 0) await Task.Delay(RetryAfter, time);
         }
+
+        long forgotten = Forgotten;
+        if (Interlocked.Exchange(ref _reported, forgotten) != forgotten) replica.NoteBehind();
     }
 
     private void KeepLocked(IReplicaSource source, in ReplicaWrite write)
@@ -158,7 +171,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         if (_isEnded || _waiting.Count == MaxWaiting || bytes > MaxWaitingBytes)
         {
             _forgotten++;
-            if (write.IsInstead) _owed.Add(write.Key.Slot);
+            if (!write.IsInstead) return;
+            _owed.Add(write.Key.Slot);
+            _owedSince[source] = Math.Min(write.Version, _owedSince.GetValueOrDefault(source, ulong.MaxValue));
             return;
         }
 

@@ -147,7 +147,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     void ILinkObserver.Opened(MemberLink link, PeerHello hello)
     {
         _linkObserver.Opened(link, hello);
-        foreach (IViewObserver observer in _observers) observer.Noticed(link);
+        Notice(link);
     }
 
     void ILinkObserver.Down(MemberLink link, PeerException reason)
@@ -155,6 +155,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         Interlocked.Increment(ref _changes);
         ((ILinkObserver)this).Settled(link);   // the last time, if there was one
         _linkObserver.Down(link, reason);
+        Notice(link);
+    }
+
+    void ILinkObserver.Behind(MemberLink link) => Notice(link);
+
+    private void Notice(MemberLink link)
+    {
         foreach (IViewObserver observer in _observers) observer.Noticed(link);
     }
 

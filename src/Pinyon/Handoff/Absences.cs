@@ -98,10 +98,6 @@ internal sealed class Absences(
         }
     }
 
-    void IViewObserver.Changed(ClusterView before, ClusterView after)
-    {
-    }
-
     /// <summary>For how long a member is away, or was until a moment ago.</summary>
     private long AbsenceLocked(string member)
     {

@@ -122,10 +122,12 @@ internal sealed class ReplicaRefill(
         return true;
     }
 
-    private SlotMove? NextOwed() =>
-        views.Current.Links.FirstOrDefault(static link => link.CanTake && !link.Missed.Owed.IsEmpty) is { } owner
-            ? new SlotMove(owner, owner.Missed.Owed, owner.Instance) { IsInstead = true }
-            : null;
+    private SlotMove? NextOwed() => (
+        from link in views.Current.Links
+        let forgotten = link.Missed.Forgotten   // first: a later write must not count as brought
+        let owed = link.Missed.Owed
+        where link.CanTake && !owed.IsEmpty
+        select new SlotMove(link, owed, link.Instance) { Forgotten = forgotten, IsInstead = true }).FirstOrDefault();
 
     /// <summary>The slots that one of the replicas lacks; null: none does, or they cannot be reached.</summary>
     private SlotMove? NextDue()

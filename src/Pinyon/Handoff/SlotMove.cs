@@ -10,7 +10,7 @@ namespace Pinyon.Handoff;
 internal sealed record SlotMove(MemberLink To, SlotSet Slots, ulong Instance)
 {
     /// <summary>The writes that the member's backlog had forgotten when the move began.</summary>
-    public long Forgotten { get; } = To.Missed.Forgotten;
+    public long Forgotten { get; init; } = To.Missed.Forgotten;
 
     /// <summary>Whether this node has the entries only because it stood in for their owner (R6).</summary>
     public bool IsInstead { get; init; }

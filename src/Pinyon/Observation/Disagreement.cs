@@ -11,6 +11,7 @@ internal sealed class Disagreement
     /// <summary>Milliseconds without such a sight after which it is over.</summary>
     private const long Over = 10_000;
 
+    private ulong _ring;
     private long _first;
     private long _last;
     private volatile bool _isLasting;
@@ -18,10 +19,12 @@ internal sealed class Disagreement
     public bool IsLasting => _isLasting;
 
     /// <summary>One caller at a time.</summary>
+    /// <param name="ring">This node's ring. What was seen before it changed does not count.</param>
     /// <param name="isSeen">Whether another ring was seen since the last call.</param>
     /// <param name="now">Milliseconds, above 0.</param>
-    public void Note(bool isSeen, long now)
+    public void Note(ulong ring, bool isSeen, long now)
     {
+        if (ring != _ring) (_ring, _first) = (ring, 0);
         if (isSeen)
         {
             _first = _first == 0 ? now : _first;

@@ -21,11 +21,12 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters)
 
     /// <summary>Compares with the last look. One caller at a time, about once a second.</summary>
     /// <param name="node">What the node has counted.</param>
+    /// <param name="ring">Its ring.</param>
     /// <param name="isOtherRingSeen">Whether a member has answered with another ring since the last look.</param>
     /// <param name="now">Milliseconds, above 0.</param>
-    public void Look(in NodeStatistics node, bool isOtherRingSeen, long now)
+    public void Look(in NodeStatistics node, ulong ring, bool isOtherRingSeen, long now)
     {
-        _rings.Note(isOtherRingSeen || node.OtherRings > _otherRings, now);
+        _rings.Note(ring, isOtherRingSeen || node.OtherRings > _otherRings, now);
         _otherRings = node.OtherRings;
         if (Disagrees) _disagreed++;
 

@@ -29,22 +29,22 @@ internal sealed class ReplicaEntries(
     // the owner is gone. So the owner gives its entry a version above it, and sends it again.
     //
     // A tombstone that goes early raises a floor, which refuses all older entries, also those that were never removed
-    // (R8). So an entry carries the clock at which its holder still had it. It passes a floor below that clock, since
-    // the holder knows all removals until then. If the floor is higher, the entry is read and sent again.
+    // (R8). So an entry carries the clock at which its holder still had it. It passes a floor below that clock: no
+    // removal of the holder before then was of this key. If the floor is higher, the entry is read and sent again.
 
     /// <summary>What a replica must have of a key: what is here, or the knowledge that nothing is.</summary>
     /// <returns>Null: the value is long, and has to be opened.</returns>
     public PeerItem? Read(in ReplicaWrite write)
     {
         if (write.IsRemoval) return NothingOf(write);
-        ulong readAt = KnownUntil(write);
+        ulong knownUntil = KnownUntil(write);
         byte[]? stored = reader.ReadStored(write.Key, out EntryInfo info, PeerResult.LongestInMemory);
         if (stored is null && info.Length > PeerResult.LongestInMemory) return null;
         return stored is not null && Counts(write.Key, info, stored)
             ? ItemOf(write, stored, info) with
             {
                 Value = stored.AsMemory(info.Mark ? EntryPrefix.Read(stored).Length : 0),
-                Expected = readAt,
+                Expected = knownUntil,
             }
             : NothingOf(write);
     }
@@ -54,11 +54,11 @@ internal sealed class ReplicaEntries(
     public async ValueTask<PeerItem?> OpenAsync(
         ReplicaWrite write, TimeSpan patience, CancellationToken cancellationToken)
     {
-        ulong readAt = KnownUntil(write);
+        ulong knownUntil = KnownUntil(write);
         if (await longReads.LendAsync(write.Key, patience, cancellationToken) is not { } lent) return null;
         if (Counts(write.Key, lent.Info, lent.Prefix))
         {
-            return ItemOf(write, lent.Prefix, lent.Info) with { Stream = lent.Stream, Expected = readAt };
+            return ItemOf(write, lent.Prefix, lent.Info) with { Stream = lent.Stream, Expected = knownUntil };
         }
 
         lent.Stream?.Dispose();
@@ -125,11 +125,9 @@ internal sealed class ReplicaEntries(
         return result.Status switch
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
+            WriteStatus.ConditionFailed when IsBehindFloor(item, result.CurrentVersion) => new(PeerStatus.Busy),
             WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
-                item.Expected != 0 && result.CurrentVersion >= item.Expected
-                    && result.CurrentVersion == writer.FloorOf(item.Key)
-                    ? new PeerResult(PeerStatus.Busy)
-                    : new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
+                new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
             _ => new PeerResult(PeerStatus.Stored, Version: state.Version),
         };
     }
@@ -212,6 +210,9 @@ internal sealed class ReplicaEntries(
             state.Version,
             ExpiresAt: EntryTimes.At(Math.Min(item.TimeToLive, EntryTimes.TombstoneLife), time.Now),
             When: Condition.IfNewer));
+
+    private bool IsBehindFloor(in PeerItem item, ulong refusedBy) =>
+        item.Expected != 0 && refusedBy >= item.Expected && refusedBy == writer.FloorOf(item.Key);
 
     // The same entry may arrive twice; a removal with its version is another matter, and wins.
     private bool HasVersion(in PeerItem item, PeerState state, ulong current) =>

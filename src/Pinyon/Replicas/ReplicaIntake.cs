@@ -42,8 +42,8 @@ internal sealed class ReplicaIntake(
         if (floors.HasLeftovers(slot)) return new PeerResult(PeerStatus.Busy);
 
         // If this node holds the slot, it has made removals that the sender cannot know.
-        PeerItem believed = view.IsMine(slot) ? item with { Expected = 0 } : item;
-        PeerResult result = entries.Take(believed, request.Header.NotAfter, received, out bool isNews);
+        PeerItem incoming = view.IsMine(slot) ? item with { Expected = 0 } : item;
+        PeerResult result = entries.Take(incoming, request.Header.NotAfter, received, out bool isNews);
         if (isNews && view.IsMine(slot))
         {
             replicas.PassOn(new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));

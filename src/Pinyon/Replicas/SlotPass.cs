@@ -82,8 +82,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     private async Task BringAsync(SlotMove move, ReplicaWrite[] all)
     {
-        IReadOnlyList<ReplicaWrite> writes =
-            move.IsInstead ? Array.ConvertAll(all, static write => write with { IsInstead = true }) : all;
+        IReadOnlyList<ReplicaWrite> writes = move.IsInstead ? OwedTo(move.To, all) : all;
         for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
             writes = await calls.BringAsync(move.To, writes);
@@ -93,6 +92,13 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         move.IsDeferred = true;
         move.To.Missed.Add(calls, writes);
+    }
+
+    // Older entries are a replica's, and the owner may have removed them since.
+    private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
+    {
+        ulong since = owner.Missed.OwedSince(calls);
+        return [.. all.Where(write => write.Version >= since).Select(write => write with { IsInstead = true })];
     }
 
     /// <summary>Wants no entry, and counts them.</summary>

@@ -99,7 +99,7 @@ internal sealed class StoreModel
 
     private void Bury(string key, WriteOptions options, long now)
     {
-        if (options.Version <= Floor || options.ExpiresAt <= now) return;
+        if (options.ExpiresAt <= now) return;
         if (Find(_tombstones, key, now)?.Options is { } there
             && (options.Version, options.ExpiresAt).CompareTo((there.Version, there.ExpiresAt)) <= 0) return;
         _tombstones[key] = new("", options with { Idle = 0 }, now);

@@ -105,7 +105,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     }
 
     [Fact]
-    public void Remove_OnATombstoneBelowTheFloor_LeavesWhatIsThere()
+    public void Remove_OnATombstoneBelowTheFloor_ExtendsItLikeAnyOther()
     {
         EntryStore store = Create();
         store.Delete("key", Removal);
@@ -113,7 +113,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
 
         store.Delete("key", Removal with { ExpiresAt = 2 * End });
 
-        store.ScanAll(withTombstones: true).Seen.ShouldHaveSingleItem().Info.ExpiresAt.ShouldBe(End);
+        store.ScanAll(withTombstones: true).Seen.ShouldHaveSingleItem().Info.ExpiresAt.ShouldBe(2 * End);
     }
 
     [Fact]
@@ -206,7 +206,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
         store.Put("key", "other", newer).ShouldBe(new WriteResult(WriteStatus.Stored, 6));
         store.Renew("key", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 6));
         store.Delete("key", newer).ShouldBe(new WriteResult(WriteStatus.Removed, 0));
-        store.Statistics.Tombstones.ShouldBe(0);   // the floor says as much
+        store.Statistics.Tombstones.ShouldBe(1);   // some writers pass the floor
     }
 
     [Theory]

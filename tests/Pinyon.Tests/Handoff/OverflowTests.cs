@@ -1,3 +1,4 @@
+using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Handoff;
@@ -67,6 +68,43 @@ public sealed class OverflowTests
         cluster['a'].View.Links[0].Missed.Forgotten.ShouldBePositive();
     });
 
+    [Fact]
+    public void StandIn_BeyondItsBacklog_BringsNoOldReplicaBack() => RunCut(replicas: 1, test: async (cluster, key) =>
+    {
+        await cluster.On('b').RemoveAsync(key);
+        await cluster.PassAsync(11 * 60_000);
+        await OverflowBacklogAsync(cluster, key);
+
+        cluster.Transport.BeforeDelivery = (to, request) => to.Name is "a" ? Refuse(request) : default;
+        await HealAsync(cluster);
+
+        cluster['a'].View.Links[0].Missed.IsSettled.ShouldBeTrue();
+        cluster.KeptAt('b', key).ShouldBeNull();
+    });
+
+    [Fact]
+    public void Replica_ThatMissesTooMuchWhileItAnswersPings_GetsEverything() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOfB();
+            foreach (char name in "ab") await cluster[name].JoinAsync();
+            await cluster.PassAsync(10_000);
+            cluster.Transport.BeforeDelivery = (_, request) => Refuse(request);
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.SetAsync('b', key, "last");
+
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(20_000);
+
+            cluster.KeptAt('a', key).ShouldBe("last");
+        });
+
+    private static ValueTask Refuse(PeerRequest request) => request.Operation is PeerOperation.Replicate
+        ? throw new PeerException(PeerFailure.Busy, "It has no room.")
+        : default;
+
+    private static CacheKey KeyOfB() => $"{{{ChangingCluster.KeyOf(("ab", 'b'))}}} and all that begin so share a slot";
+
     /// <summary>Removes more keys than the node has room for tombstones; all in the slot of one key, if it is given.
     /// </summary>
     private static async Task FloodAsync(ChangingCluster cluster, char name, CacheKey? beside = null)
@@ -90,10 +128,10 @@ public sealed class OverflowTests
         return cluster.PassAsync(20_000);
     }
 
-    private static void RunCut(Func<ChangingCluster, CacheKey, Task> test) =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+    private static void RunCut(Func<ChangingCluster, CacheKey, Task> test, int replicas = 0) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas), async cluster =>
         {
-            CacheKey key = $"{{{ChangingCluster.KeyOf(("ab", 'b'))}}} and all that begin so share a slot";
+            CacheKey key = KeyOfB();
             await cluster.SetAsync('a', key, "old");
             cluster.SetLinks("a", "b", InProcessLink.Silent);
             await cluster['a'].PingAsync("b", CancellationToken.None);

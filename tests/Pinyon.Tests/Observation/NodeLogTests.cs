@@ -165,6 +165,16 @@ public sealed class NodeLogTests
         }
     }
 
+    [Fact]
+    public void OtherRings_SeenAtEachOfManyChanges_AreNoLastingDisagreement()
+    {
+        var disagreement = new Pinyon.Observation.Disagreement();
+
+        for (uint change = 1; change < 10; change++) disagreement.Note(change, isSeen: true, now: change * 4_000);
+
+        disagreement.IsLasting.ShouldBeFalse();
+    }
+
     private static void PassASecond(TestCluster cluster)
     {
         for (int tick = 0; tick < 10; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));

@@ -68,7 +68,7 @@ internal sealed class HybridReads(HybridParts parts)
                 if (!hasEnded)
                 {
                     goesOn = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
-                    return TimeOut(call, found, flight);
+                    return TimeOut(call, found);
                 }
 
                 if (!flight.Landed.Task.IsCompleted || arrival > flight.CurrentFor) continue;
@@ -89,7 +89,7 @@ internal sealed class HybridReads(HybridParts parts)
         in Lookup<T> found,
         out bool isNew)
     {
-        LocalFlight flight = _flights.Join(call, typeof(T), out isNew);
+        LocalFlight flight = _flights.Join(call, typeof(T), _levels.Now, out isNew);
         if (isNew) _ = new HybridLoad<T>(flight, factory, found, parts).StartAsync();
         return flight;
     }
@@ -106,15 +106,17 @@ internal sealed class HybridReads(HybridParts parts)
     {
         long longest = 2 * EntryLife.Milliseconds(parts.LongestLoad, 0);
         long hard = Math.Min(longest, EntryLife.Milliseconds(call.Options.FactoryHardTimeout, longest));
-        long soft = !HasFailSafe(call, found) || call.Options.FactorySoftTimeout is null ? hard
-            : flight.IsSlow ? 0
-            : EntryLife.Milliseconds(call.Options.FactorySoftTimeout, hard);
-        return TimeSpan.FromMilliseconds(Math.Max(0, began + Math.Min(soft, hard) - _levels.Now));
+        long end = began + hard;
+        if (HasFailSafe(call, found) && call.Options.FactorySoftTimeout is { } soft)
+        {
+            end = Math.Min(end, Math.Min(began, flight.Began) + EntryLife.Milliseconds(soft, hard));
+        }
+
+        return TimeSpan.FromMilliseconds(Math.Max(0, end - _levels.Now));
     }
 
-    private T TimeOut<T>(HybridCall call, in Lookup<T> found, LocalFlight flight)
+    private T TimeOut<T>(HybridCall call, in Lookup<T> found)
     {
-        flight.IsSlow = true;
         Note(HybridEventKind.FactoryTimedOut, call);
         return HasFailSafe(call, found)
             ? FailSafe(call, found)

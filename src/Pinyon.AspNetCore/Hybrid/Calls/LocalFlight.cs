@@ -30,11 +30,11 @@ internal sealed class LocalFlight(HybridCall call, Type type)
     /// <summary>Callers up to this number had arrived when what it brings was last known to be current.</summary>
     public long CurrentFor { get; set; }
 
-    /// <summary>A caller has timed out on it, so later ones with a soft timeout take the stale value at once.</summary>
-    public bool IsSlow { get; set; }
+    /// <summary>When it began. Soft timeouts count from here, so a hanging load does not delay every caller.</summary>
+    public long Began { get; init; }
 
-    /// <summary>Whether a caller goes on waiting after a write has detached it: the caller came before it began, and it
-    /// has landed or is not overdue.</summary>
+    /// <summary>Whether a caller goes on waiting after a write has detached it: it is current for that caller, and has
+    /// landed or is not overdue.</summary>
     public bool StillServes(long arrival) =>
         arrival <= CurrentFor && (Landed.Task.IsCompleted || !Due.Task.IsCompleted);
 

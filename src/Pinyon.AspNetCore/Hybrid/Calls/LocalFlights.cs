@@ -25,14 +25,14 @@ internal sealed class LocalFlights
     public long Arrive() => Interlocked.Increment(ref _arrivals);
 
     /// <summary>Joins the flight of a call, or makes one, which the caller has to run.</summary>
-    public LocalFlight Join(HybridCall call, Type type, out bool isNew)
+    public LocalFlight Join(HybridCall call, Type type, long now, out bool isNew)
     {
         lock (_lock)
         {
             if (!_flights.TryGetValue(call.Text, out List<LocalFlight>? ofKey)) _flights[call.Text] = ofKey = [];
             LocalFlight? flight = ofKey.Find(each => each.Serves(call, type));
             isNew = flight is null;
-            if (flight is null) ofKey.Add(flight = new LocalFlight(call, type) { CurrentFor = Arrivals });
+            if (flight is null) ofKey.Add(flight = new LocalFlight(call, type) { CurrentFor = Arrivals, Began = now });
             flight.Waiters++;
             return flight;
         }

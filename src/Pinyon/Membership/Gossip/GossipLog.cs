@@ -12,7 +12,8 @@ internal static partial class GossipLog
     public static partial void Dropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
-        "No member answers at {Seeds}: {Reason}. This node goes on alone, and keeps trying.")]
+        "No member answers at {Seeds}: {Reason}. This node goes on alone, and keeps trying. Until it finds others, it "
+        + "does not see their writes and removals.")]
     public static partial void Alone(ILogger logger, string seeds, string reason);
 
     [LoggerMessage(34, LogLevel.Warning,

@@ -240,7 +240,7 @@ internal sealed class GossipNode
         GossipPeer[] seeds = [.. _seeds.Where(seed => !living.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.Dead.Select(GossipPeer.Of)];
 
-        // The other side of a split has died last. The many that have died for good must not crowd it out, nor seeds.
+        // One seed and the two latest deaths come first: they are the most likely to be across a split.
         _random.Shuffle(seeds);
         GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
         _random.Shuffle(others);
