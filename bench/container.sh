@@ -58,3 +58,16 @@ for name, flags in [("host network", "--network host"), ("published port", "-p 8
     whole, engine = zip(*[milliseconds(flags) for _ in range(int(sys.argv[1]))])
     print(f"| {name} | {statistics.median(whole):.0f} | {max(whole):.0f} | {statistics.median(engine):.0f} |")
 PYTHON
+
+# From `docker-compose up` until three nodes answer and see each other. The image is there already.
+command -v docker-compose >/dev/null || exit 0
+docker-compose build >&2
+for _ in 1 2 3; do
+    began=${EPOCHREALTIME/./}
+    docker-compose up -d 2>/dev/null
+    for port in 9527 9528 9529; do
+        until curl -s 127.0.0.1:$port/healthz | grep -q '"members":3'; do sleep 0.05; done
+    done
+    echo "docker-compose up: three members after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"
+    docker-compose down --volumes --timeout 0 2>/dev/null
+done

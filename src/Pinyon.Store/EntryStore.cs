@@ -308,8 +308,8 @@ public sealed class EntryStore : IDisposable
         return _shared.Floors.At(floor);
     }
 
-    /// <summary>The version of the floor that a key belongs to; 0 if it was never raised.</summary>
-    public ulong FloorOf(scoped ReadOnlySpan<byte> key) => _shared.Floors.Of(key);
+    /// <inheritdoc cref="StoreOptions.Floors"/>
+    public int Floors => _shared.Floors.Count;
 
     /// <summary>Drops every entry. Later calls throw <see cref="ObjectDisposedException"/>.</summary>
     public void Dispose()

@@ -76,6 +76,26 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Node_ReplacedWhileItWasFrozen_GivesNoSlotsAway()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        (ServerNode stays, ServerNode hangs) = (cluster.Nodes[0], cluster.Nodes[1]);
+        string[] flags = ["--join", AddressOf(stays), "--memory", "64MB"];
+        await Task.WhenAll(stays.StartAsync(flags), hangs.StartAsync(flags));
+        await ShouldSeeAsync(cluster, cluster.Nodes, "after the start");
+        await cluster.SettledAsync();
+        Signals.Freeze(hangs.Process.Id);
+        await using var next = ServerNode.Run(
+            ["--name", hangs.Name, "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", .. flags]);
+        await next.LineAsync("is ready", Cancellation);
+
+        Signals.Thaw(hangs.Process.Id);
+        (await hangs.Process.ExitAsync(Cancellation)).ShouldBe(2, hangs.Process.Output);
+
+        hangs.Process.Output.ShouldNotContain($"{stays.Name} has", customMessage: hangs.Process.Output);
+    }
+
+    [Fact]
     public async Task Nodes_ThatKnowOnlyAName_SeeEachOther()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);

@@ -22,5 +22,19 @@ public sealed class WithoutSecretTests : IDisposable
         await cluster.SeesAsync(member, members: 1);
     }
 
+    [Fact]
+    public async Task Node_WithASecretThatTheOthersLack_SaysSo()
+    {
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        await File.WriteAllTextAsync(_secret, $"{Guid.NewGuid():N}{Guid.NewGuid():N}", cancellation);
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        await cluster.Nodes[0].StartAsync("--memory", "64MB");
+
+        await cluster.Nodes[1].StartAsync(
+            "--memory", "64MB", "--peer-secret-file", _secret, "--join", cluster.Nodes[0].Peer);
+
+        (await cluster.Nodes[1].Process.LineAsync("No member answers", cancellation)).ShouldContain("the same secret");
+    }
+
     public void Dispose() => File.Delete(_secret);
 }

@@ -21,6 +21,11 @@ public sealed class WorldsTests(ITestOutputHelper output)
         run.Done.ShouldBe(seeds.Length);
     }
 
+    [Theory]
+    [InlineData(20_740)]   // a node that had just started stood in, with a clock that was behind
+    [InlineData(21_557)]   // a stand-in answered with a value that had expired at its owner
+    public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed) => Simulation.Run(Worlds.Of(seed), seed);
+
     [Fact]
     public void World_OfEachKind_HasAMinuteAndEnoughOperationsAndFaults()
     {

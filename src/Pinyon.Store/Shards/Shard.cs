@@ -239,6 +239,7 @@ internal sealed class Shard : IDisposable
             ulong version = _memory.Version(tombstone);
             bool isOlder = options.Version < version;
             if (isOlder) return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : absent;
+            if (options.Version == version && options.When == Condition.IfNewer) absent = new(absent.Status, version);
             if (options.Version == version && options.ExpiresAt <= _memory.EndsAt(tombstone)) return absent;
         }
 

@@ -9,4 +9,7 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
 {
     /// <summary>This node wrote it in place of the slot's owner (R6).</summary>
     public bool IsInstead { get; init; }
+
+    /// <summary>Of its key and value, if a pass is to count it; else 0.</summary>
+    public int Bytes { get; init; }
 }

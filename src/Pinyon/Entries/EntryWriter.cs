@@ -42,7 +42,7 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         store.Remove(key.Entry, options, time.Now);
 
     /// <summary>The highest version of the tombstones that went early, of this key or of others.</summary>
-    public ulong FloorOf(in CacheKey key) => store.FloorOf(key.Bytes.Span);
+    public ulong FloorOf(in CacheKey key) => store.FloorAt(key.Slot % store.Floors);
 
     /// <summary>Gives an entry another version or other times.</summary>
     public WriteResult Expire(in CacheKey key, in WriteOptions options) =>

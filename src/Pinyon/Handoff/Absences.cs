@@ -1,5 +1,7 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Observation;
+using Pinyon.Routing;
 using Pinyon.Versions;
 
 namespace Pinyon.Handoff;
@@ -22,6 +24,9 @@ internal sealed class Absences(
     // cluster. So they say how large their side is, and only the smaller one drops:
     //
     //   side = members that stayed together (15 bits) | end of their ring's fingerprint (16 bits), for a tie
+    //
+    // Many removals make tombstones go early, also during a short absence. Then a member that brings slots back warns
+    // their owner first, which drops what it has had there since before it was lost.
 
     private const int RingBits = 16;
 
@@ -30,6 +35,9 @@ internal sealed class Absences(
 
     /// <summary>For how many milliseconds after its return a member learns of its absence.</summary>
     private const long ReturnTime = 60_000;
+
+    /// <summary>For how many milliseconds others may stand in for a member before it goes off the list.</summary>
+    private const long LongestSuspicion = 30_000;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, (long GoneAt, long? BackAt)> _absent = [];
@@ -64,12 +72,32 @@ internal sealed class Absences(
             bool isSmaller = AbsenceLocked(member) > ReturnTime ? _side < side : 2 * (side >> RingBits) >= members;
             if (!isSmaller || node.Time.Now - _freshAt <= tombstoneLife) return;
             _freshAt = node.Time.Now;
-            ulong old = HybridClock.Subtract(node.Clock.Now, TimeSpan.FromMilliseconds(tombstoneLife));
-            foreach (ISlotSource source in sources) source.DropUpTo(old);
+            foreach (ISlotSource source in sources) source.DropUpTo(SlotSet.All, Ago(tombstoneLife));
         }
 
         views.Leases.Renumber();   // others may have copies of it
         NodeLog.WasAway(node.Logger, member);
+    }
+
+    /// <summary>The offers that warn a member of forgotten removals in some slots: one for each such group.</summary>
+    public IEnumerable<SlotGive> WarningsOf(string member, SlotSet slots)
+    {
+        long away;
+        lock (_lock) away = AbsenceLocked(member) == 0 ? 0 : node.Time.Now - _absent[member].GoneAt;
+        return away == 0 ? [] :
+            from source in sources
+            let forgotten = source.ForgottenSince(slots, Ago(away + LongestSuspicion))
+            where !forgotten.IsEmpty
+            select new SlotGive(forgotten) { Group = source.Name, Away = away };
+    }
+
+    /// <summary>Drops what one of <see cref="WarningsOf"/> names.</summary>
+    public void Drop(in SlotGive warning, SlotSet slots)
+    {
+        foreach (ISlotSource source in sources)
+        {
+            if (source.Name == warning.Group) source.DropUpTo(slots, Ago(Math.Min(warning.Away, int.MaxValue)));
+        }
     }
 
     void IViewObserver.Changing(ClusterView before, ClusterView after)
@@ -97,6 +125,9 @@ internal sealed class Absences(
             _side = ((uint)after.Members.Length << RingBits) | (ushort)after.Ring;
         }
     }
+
+    private ulong Ago(long milliseconds) =>
+        HybridClock.Subtract(node.Clock.Now, TimeSpan.FromMilliseconds(milliseconds));
 
     /// <summary>For how long a member is away, or was until a moment ago.</summary>
     private long AbsenceLocked(string member)

@@ -82,6 +82,9 @@ internal sealed class SlotGives(
         }
     }
 
+    // Another node has its name. If this one gave slots away, the others would think that the other one is leaving.
+    private bool IsReplaced => views.Membership is IJoinedMembership { NameTaken.IsCancellationRequested: true };
+
     /// <summary>Looks whether there is something to give: members have changed, or one has asked for its slots.
     /// </summary>
     public void Wake() => _loop.Wake(MoveAsync);
@@ -92,6 +95,7 @@ internal sealed class SlotGives(
     {
         bool isFirst = !node.IsLeaving;
         node.IsLeaving = true;
+        if (IsReplaced) return;
         try
         {
             await NoticeLostAsync().WaitAsync(cancellationToken);
@@ -245,6 +249,7 @@ internal sealed class SlotGives(
     /// <summary>Brings and gives what there is now.</summary>
     private async Task<WorkRound> MoveAsync()
     {
+        if (IsReplaced) return WorkRound.Over;
         if (node.IsLeaving) await HoldLostAsync();
         Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
@@ -296,7 +301,12 @@ internal sealed class SlotGives(
     /// <summary>Asks a member which slots it takes: it may see other members, or be leaving too.</summary>
     private async Task<SlotMove?> OfferAsync(MemberLink link, SlotSet slots)
     {
-        if (await AskAsync(link, slots, receiver: 0) is not { } answer) return null;
+        foreach (SlotGive warning in absences.WarningsOf(link.Member.Name, slots))
+        {
+            if (await AskAsync(link, warning) is not { Status: PeerStatus.Found }) return null;
+        }
+
+        if (await AskAsync(link, new SlotGive(slots)) is not { } answer) return null;
         var answered = SlotSet.FromBytes(answer.Value.Span);
         SlotSet taken = slots & answered;
         return taken.IsEmpty ? null : new SlotMove(link, taken, answer.Version);
@@ -317,7 +327,7 @@ internal sealed class SlotGives(
         if (slots.IsEmpty) return false;
 
         bool isGiven = await HasAllAsync(move)
-            && await AskAsync(move.To, slots, move.Instance) is { Value.IsEmpty: false };
+            && await AskAsync(move.To, new SlotGive(slots, Receiver: move.Instance)) is { Value.IsEmpty: false };
         if (!isGiven)
         {
             await views.ChangeAsync(view => view.States.With(
@@ -349,11 +359,11 @@ internal sealed class SlotGives(
 
     /// <summary>Offers slots, or gives them, until the member has answered.</summary>
     /// <returns>Null: it is lost.</returns>
-    private async Task<PeerResult?> AskAsync(MemberLink link, SlotSet slots, ulong receiver)
+    private async Task<PeerResult?> AskAsync(MemberLink link, SlotGive give)
     {
         ClusterView view = views.Current;
         string name = link.Member.Name;
-        var give = new SlotGive(slots, view.Self.Name, receiver, node.IsLeaving) { Side = absences.SideWithout(name) };
+        give = give with { Sender = view.Self.Name, IsLeaving = node.IsLeaving, Side = absences.SideWithout(name) };
         (ulong clock, ulong notAfter) = (node.Clock.Now, 0);
         long began = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsEnded

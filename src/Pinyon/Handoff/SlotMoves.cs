@@ -32,13 +32,16 @@ internal sealed class SlotMoves
     /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
     public MemberLink? NextHolderOf(int slot) => _places[slot] is > 0 and var place ? All[place - 1].To : null;
 
-    /// <summary>Counts an entry that is brought.</summary>
-    public void Count(int slot, long bytes)
+    /// <summary>Counts entries that have arrived.</summary>
+    public void Count(ReplicaWrite[] writes)
     {
         lock (_lock)
         {
-            ref (long Entries, long Bytes) sum = ref CollectionsMarshal.GetValueRefOrAddDefault(_brought, slot, out _);
-            sum = (sum.Entries + 1, sum.Bytes + bytes);
+            foreach (ReplicaWrite write in writes.Where(static write => write.Bytes > 0))
+            {
+                ref var sum = ref CollectionsMarshal.GetValueRefOrAddDefault(_brought, write.Key.Slot, out _);
+                sum = (sum.Entries + 1, sum.Bytes + write.Bytes);
+            }
         }
     }
 

@@ -104,12 +104,29 @@ internal sealed class SlotTakes(
             await views.ChangeAsync(view => view.States.WithoutSpare(give.Slots));
         }
 
+        if (give.Away > 0) await AwaitAgainAsync(give);
         if (give.Receiver == Instance) await HoldAsync(give.Sender, give.Slots, clock);
         SlotSet taken = give.Receiver == Instance || give is { IsOffer: true, IsLeaving: true } ? give.Slots
             : give.IsOffer ? give.Slots.Where(current.IsNext)
             : SlotSet.Empty;
         uint side = absences.SideWithout(give.Sender);
         return new PeerResult(PeerStatus.Found, taken.IsEmpty ? default : taken.ToBytes(), side, Version: Instance);
+    }
+
+    // This node's old entries may have been removed (Absences). Without them it lacks what the giver has, so it awaits
+    // the slots like a member that joins.
+    private async Task AwaitAgainAsync(SlotGive warning)
+    {
+        SlotSet slots = SlotSet.Empty;
+        await views.ChangeAsync(view =>
+        {
+            slots = warning.Slots & view.Owned;
+            _shared |= slots;
+            SlotSet held = slots & view.Mine;
+            return view.States.With(held, SlotState.Awaited, view.Find(warning.Sender)?.Member).WithPartOf(held);
+        });
+        absences.Drop(warning, slots);
+        Wake();
     }
 
     // The answer may have been lost. A refusal now would leave the slots with both members.

@@ -31,6 +31,8 @@ internal sealed class ReplicaCalls(
 
     private readonly CancellationTokenSource _ended = new();
 
+    public string Group => options.Name;
+
     /// <summary>How many members keep an entry besides its owner.</summary>
     public int Replicas => options.Replicas;
 

@@ -119,9 +119,11 @@ internal sealed class ReplicaEntries(
             return new PeerResult(PeerStatus.Late, Version: clock.Now);
         }
 
+        // A removal is news only once: two members that both hold a slot would send it back and forth.
+        bool mayBeNew = state.IsRemoved && item.TimeToLive > 0 && state.Version > writer.FloorOf(item.Key);
         WriteResult result = state.IsRemoved ? Remove(item, state) : Write(item, state, received);
         isNews = result.Status is WriteStatus.Stored or WriteStatus.Removed
-            || (result.Status is WriteStatus.NotFound && item.TimeToLive > 0);
+            || (result is { Status: WriteStatus.NotFound, CurrentVersion: 0 } && mayBeNew);
         return result.Status switch
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),

@@ -28,11 +28,16 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(100);
 
+    public string Name => calls.Group;
+
     public int Replicas => calls.Replicas;
 
     public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 };
 
-    public void DropUpTo(ulong version) => floors.RaiseSlots(SlotSet.All, version);
+    public void DropUpTo(SlotSet slots, ulong version) => floors.RaiseSlots(slots, version);
+
+    public SlotSet ForgottenSince(SlotSet slots, ulong version) =>
+        slots.Where(slot => store.FloorAt(slot % store.Floors) >= version);
 
     public long CountOf(SlotSet slots)
     {
@@ -59,7 +64,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
                 foreach (ReplicaWrite[] part in writes.Chunk(KeysPerCall))
                 {
                     await underWay[move.To];
-                    underWay[move.To] = BringAsync(move, part);
+                    underWay[move.To] = BringAsync(move, part, moves);
                 }
 
                 writes.Clear();
@@ -80,13 +85,18 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         }
     }
 
-    private async Task BringAsync(SlotMove move, ReplicaWrite[] all)
+    private async Task BringAsync(SlotMove move, ReplicaWrite[] all, SlotMoves moves)
     {
         IReadOnlyList<ReplicaWrite> writes = move.IsInstead ? OwedTo(move.To, all) : all;
         for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
             writes = await calls.BringAsync(move.To, writes);
-            if (writes.Count == 0) return;
+            if (writes.Count == 0)
+            {
+                moves.Count(all);
+                return;
+            }
+
             await Task.Delay(RetryAfter, node.TimeProvider);
         }
 
@@ -128,10 +138,10 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         public void Visit(scoped in ScannedEntry entry)
         {
-            var write = new ReplicaWrite(
-                new CacheKey(entry.Key.ToArray()), entry.Info.Version, IsRemoval: entry.Info.IsTombstone);
-            if (!write.IsRemoval) moves.Count(write.Key.Slot, entry.Key.Length + entry.Info.Length);
-            Add(write);
+            Add(new ReplicaWrite(new CacheKey(entry.Key.ToArray()), entry.Info.Version, entry.Info.IsTombstone)
+            {
+                Bytes = entry.Info.IsTombstone ? 0 : entry.Key.Length + (int)entry.Info.Length,
+            });
         }
 
         public void Add(in ReplicaWrite write)

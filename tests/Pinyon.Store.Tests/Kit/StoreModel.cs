@@ -94,12 +94,12 @@ internal sealed class StoreModel
         }
 
         if (options.When is not (Condition.IfPresent or Condition.IfVersion)) Bury(key, options, now);
-        return new(WriteStatus.NotFound, 0);
+        return new(WriteStatus.NotFound, options.When == Condition.IfNewer && options.Version == buried ? buried : 0);
     }
 
     private void Bury(string key, WriteOptions options, long now)
     {
-        if (options.ExpiresAt <= now) return;
+        if (options.Version == 0 || options.ExpiresAt <= now) return;
         if (Find(_tombstones, key, now)?.Options is { } there
             && (options.Version, options.ExpiresAt).CompareTo((there.Version, there.ExpiresAt)) <= 0) return;
         _tombstones[key] = new("", options with { Idle = 0 }, now);

@@ -88,7 +88,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
 
     [Theory]
     [InlineData(9, WriteStatus.ConditionFailed, 10, 10)]
-    [InlineData(10, WriteStatus.NotFound, 0, 10)]
+    [InlineData(10, WriteStatus.NotFound, 10, 10)]
     [InlineData(11, WriteStatus.NotFound, 0, 11)]
     public void Remove_OnATombstone_KeepsTheHigherVersion(
         ulong version, WriteStatus status, ulong current, ulong stays)

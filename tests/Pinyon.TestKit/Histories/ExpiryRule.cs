@@ -16,10 +16,15 @@ internal static class ExpiryRule
     /// <param name="slack">How much later a member may drop a value that was on its way to it.</param>
     public static IEnumerable<Operation> Broken(IReadOnlyList<Operation> operations, TimeSpan slack) =>
         from get in operations
-        where get is { Kind: OperationKind.Get, IsCertain: true, Value: not null }
+        where get is { Kind: OperationKind.Get, IsCertain: true, Value: not null } && !IsDuringAChange(operations, get)
         where operations.Any(set => set.IsWrite && set.IsCertain && set.Value == get.Value
             && operations.Any(expire => IsOver(set, expire, get, slack) && !MayHaveBeenUndone(operations, expire, get)))
         select get;
+
+    // A stand-in does not learn of an expire at the owner, like any other write (P3).
+    private static bool IsDuringAChange(IReadOnlyList<Operation> operations, Operation get) => operations.Any(change =>
+        change.Kind is OperationKind.Change
+        && change.Start.Order < get.End.Order && get.Start.Order < change.End.Order);
 
     private static bool IsOver(Operation set, Operation expire, Operation get, TimeSpan slack) =>
         expire is { Kind: OperationKind.Expire, IsCertain: true }

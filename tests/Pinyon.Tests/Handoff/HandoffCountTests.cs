@@ -1,3 +1,5 @@
+using Pinyon.Peers;
+
 namespace Pinyon.Tests.Handoff;
 
 /// <summary>What a node says of the entries that it brings to other members.</summary>
@@ -23,6 +25,21 @@ public sealed class HandoffCountTests
         cluster.Log.Texts.Where(text => text.StartsWith("b has ", StringComparison.Ordinal))
             .ShouldHaveSingleItem().ShouldContain($": {entries} entries");
     });
+
+    [Fact]
+    public void Entries_ThatWereFoundAndNotTaken_AreSaidToStay() => ChangingCluster.Run(
+        "ab", ChangingCluster.Group(), async cluster =>
+        {
+            await FillAsync(cluster);
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+                await cluster.PassAsync(request.Operation is PeerOperation.Replicate ? 2_000 : 0);
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(1), cluster.Time);
+
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster['a'].LeaveAsync(limit.Token));
+
+            long all = cluster.On('a').Statistics.Store.Entries;
+            cluster.Log.Texts.ShouldContain(text => text.Contains($"{all:N0} of their {all:N0} entries"));
+        });
 
     [Fact]
     public void Removals_ThatGoAlong_AreNotCounted() => Run(async cluster =>

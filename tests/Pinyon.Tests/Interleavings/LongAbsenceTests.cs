@@ -52,6 +52,29 @@ public sealed class LongAbsenceTests
             (await cluster.GetAsync('a', OfC[0])).ShouldBe("old");
         });
 
+    [Theory]
+    [InlineData("c", 0)]
+    [InlineData("c", 1)]
+    [InlineData("abc", 0)]
+    [InlineData("abc", 1)]
+    public void Member_ThatReturnsAfterTombstonesWentEarly_BringsNoRemovedKeyBack(string itsList, int replicas) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
+        {
+            foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
+            await SplitAsync(cluster, "ab", "c", itsList);
+            await cluster.On('a').RemoveAsync(OfC[0]);
+            for (int i = 0; i < 30_000; i++) await cluster.On('a').RemoveAsync($"gone-{i}");
+            await cluster.SetAsync('c', OfC[2], "young");
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('b', OfC[0])).ShouldBeNull();
+            if (replicas > 0) (await cluster.GetAsync('b', OfC[1])).ShouldBe("old");
+            (await cluster.GetAsync('b', OfC[2])).ShouldBe("young");
+            (await cluster.GetAsync('b', OfA[0])).ShouldBe("old");
+            cluster.ShouldBeSettled("abc");
+        });
+
     [Fact]
     public void Halves_OfOneSize_DropAtOneOfThem() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>

@@ -25,6 +25,13 @@ internal static class StandIn
             .Where(item => view.StandsIn(item.Key.Slot, request.Header.StandIn))
             .SelectMany(item => view.LinksBefore(item.Key.Slot))
             .Where(link => link.State is not LinkState.Down)];
+
+        // A node that has just started has no clock but its own, which may be behind the entry's version (R2).
+        if (!view.Links.Any(static link => link.State is LinkState.Open))
+        {
+            unknown.UnionWith(view.Links.Where(static link => link.State is not LinkState.Down));
+        }
+
         if (unknown.Count > 0) await Task.WhenAll(unknown.Select(link => link.AnswersAsync()));
     }
 

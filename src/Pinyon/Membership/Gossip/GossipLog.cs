@@ -35,7 +35,7 @@ internal static partial class GossipLog
         SocketException { SocketErrorCode: SocketError.TryAgain } => "the host name does not resolve",
         SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,   // without the address
         OperationCanceledException => "it is silent there",
-        AuthenticationException => failure.Message,
+        AuthenticationException { Message: ['i', 't', ..] } => failure.Message,   // ours; the others are of TLS itself
         _ => "connections are closed there; check that it is the port of members, not of HTTP, and that all members "
             + "have the same secret",
     };
