@@ -14,13 +14,14 @@ namespace Pinyon.Replicas;
 internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCalls calls, NodeContext node) : ISlotSource
 {
     // Keys are collected for each member and sent in calls of some hundred, each with what the entry is at that moment.
-    // One call is under way to each member, while the next keys are collected. More at once would be hardly faster, and
-    // would take the processor from the requests of clients: their p99 doubled with four.
+    // One call is under way to each member, while the next keys are collected: with four, the p99 of clients doubled.
+    // Only a node that leaves sends four, because it loses what it has not brought in time.
     //
     // The keys that are read most go first: if time runs out, they are there.
 
     private const int KeysPerStep = 4_096;
     private const int KeysPerCall = 512;
+    private const int CallsWhileLeaving = 4;
     private const int MostHottest = 4_096;
 
     /// <summary>How often a member is asked again that has no room, or has yet to see the change.</summary>
@@ -52,7 +53,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     {
         var found = new Found(moves);
         FindHottest(found);
-        var underWay = moves.All.ToDictionary(move => move.To, _ => Task.CompletedTask);
+        var underWay = moves.All.ToDictionary(move => move.To, _ => new Queue<Task>());
+        int mostCalls = node.IsLeaving ? CallsWhileLeaving : 1;
         ulong position = 0;
         do
         {
@@ -63,8 +65,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
                 if (writes.Count < KeysPerCall && position != 0) continue;
                 foreach (ReplicaWrite[] part in writes.Chunk(KeysPerCall))
                 {
-                    await underWay[move.To];
-                    underWay[move.To] = BringAsync(move, part, moves);
+                    if (underWay[move.To].Count == mostCalls) await underWay[move.To].Dequeue();
+                    underWay[move.To].Enqueue(BringAsync(move, part, moves));
                 }
 
                 writes.Clear();
@@ -72,7 +74,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         }
         while (position != 0 && moves.All.Any(move => move.IsWhole));
 
-        await Task.WhenAll(underWay.Values);
+        await Task.WhenAll(underWay.Values.SelectMany(static calls => calls));
     }
 
     private void FindHottest(Found found)
