@@ -26,7 +26,7 @@ internal sealed class Absences(
     //   side = members that stayed together (15 bits) | end of their ring's fingerprint (16 bits), for a tie
     //
     // Many removals make tombstones go early, also during a short absence. Then a member that brings slots back warns
-    // their owner first, which drops what it has had there since before it was lost.
+    // their owner first, which drops what it has had there since before it was lost, if its side was the smaller one.
 
     private const int RingBits = 16;
 
@@ -40,7 +40,13 @@ internal sealed class Absences(
     private const long LongestSuspicion = 30_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (long GoneAt, long? BackAt)> _absent = [];
+    private readonly Dictionary<string, Absence> _absent = [];
+    private readonly long _startedAt = node.Time.Now;
+
+    /// <summary>By group: the slots that were dropped after a warning, and when the last ones were.</summary>
+    private readonly Dictionary<string, (SlotSet Slots, long At)> _dropped =
+        sources.ToDictionary(source => source.Name, _ => (SlotSet.Empty, 0L));
+
     private uint _side;
 
     /// <summary>This node has nothing that it got before this time and that could be out of date.</summary>
@@ -82,23 +88,36 @@ internal sealed class Absences(
     /// <summary>The offers that warn a member of forgotten removals in some slots: one for each such group.</summary>
     public IEnumerable<SlotGive> WarningsOf(string member, SlotSet slots)
     {
-        long away;
-        lock (_lock) away = AbsenceLocked(member) == 0 ? 0 : node.Time.Now - _absent[member].GoneAt;
-        return away == 0 ? [] :
+        if (RecentAbsenceOf(member) is not { } absence) return [];
+        long away = node.Time.Now - absence.GoneAt;
+        return
             from source in sources
             let forgotten = source.ForgottenSince(slots, Ago(away + LongestSuspicion))
             where !forgotten.IsEmpty
-            select new SlotGive(forgotten) { Group = source.Name, Away = away };
+            select new SlotGive(forgotten) { Group = source.Name, Away = away, Side = absence.LeastSide };
     }
 
-    /// <summary>Drops what one of <see cref="WarningsOf"/> names.</summary>
-    public void Drop(in SlotGive warning, SlotSet slots)
+    /// <summary>Takes one of a member's <see cref="WarningsOf"/> this node.</summary>
+    /// <returns>Those of some slots that are to be dropped. Each only once: others may have brought it since.</returns>
+    public SlotSet Heed(in SlotGive warning, SlotSet slots)
     {
-        foreach (ISlotSource source in sources)
+        long now = node.Time.Now;
+        bool isSmaller = RecentAbsenceOf(warning.Sender) is { } absence
+            ? absence.LeastSide < warning.Side
+            : 2 * (warning.Side >> RingBits) >= views.Current.Members.Length;
+        lock (_lock)
         {
-            if (source.Name == warning.Group) source.DropUpTo(slots, Ago(Math.Min(warning.Away, int.MaxValue)));
+            bool wasThere = now - _startedAt > warning.Away;
+            if (!isSmaller || !wasThere || !_dropped.TryGetValue(warning.Group, out var last)) return SlotSet.Empty;
+            SlotSet before = now - last.At > ReturnTime ? SlotSet.Empty : last.Slots;
+            _dropped[warning.Group] = (before | slots, now);
+            return slots - before;
         }
     }
+
+    /// <summary>Drops what this node has had in some slots since before the absence that a warning names.</summary>
+    public void Drop(SlotGive warning, SlotSet slots) =>
+        sources.First(source => source.Name == warning.Group).DropUpTo(slots, Ago(warning.Away));
 
     void IViewObserver.Changing(ClusterView before, ClusterView after)
     {
@@ -107,23 +126,32 @@ internal sealed class Absences(
         lock (_lock)
         {
             if (before.Mine.IsEmpty) _freshAt = now;   // it had given everything away
+            uint side = ((uint)after.Members.Length << RingBits) | (ushort)after.Ring;
             foreach (MemberLink link in before.Links.Where(link => after.Find(link.Member.Name) is null))
             {
                 if (_absent.Count == MostAbsent) _absent.Remove(_absent.MinBy(each => each.Value.GoneAt).Key);
-                _absent[link.Member.Name] = (now, null);
+                _absent[link.Member.Name] = new Absence(now, BackAt: null, side);
             }
 
-            foreach ((string name, (long goneAt, long? backAt)) in _absent.ToArray())
+            foreach ((string name, Absence absence) in _absent.ToArray())
             {
-                if (backAt is null && after.Find(name) is not null) _absent[name] = (goneAt, now);
-                else if (now - backAt > ReturnTime) _absent.Remove(name);
+                if (now - absence.BackAt > ReturnTime) _absent.Remove(name);
+                if (absence.BackAt is not null) continue;
+                _absent[name] = after.Find(name) is null
+                    ? absence with { LeastSide = Math.Min(absence.LeastSide, side) }
+                    : absence with { BackAt = now };
             }
 
             // Members return one by one, and are not of this side.
             bool isHealing = _absent.Values.Any(each => each.BackAt - each.GoneAt > ReturnTime);
             if (isHealing && after.Members.Length >= before.Members.Length) return;
-            _side = ((uint)after.Members.Length << RingBits) | (ushort)after.Ring;
+            _side = side;
         }
+    }
+
+    private Absence? RecentAbsenceOf(string member)
+    {
+        lock (_lock) return AbsenceLocked(member) == 0 ? null : _absent[member];
     }
 
     private ulong Ago(long milliseconds) =>
@@ -132,8 +160,13 @@ internal sealed class Absences(
     /// <summary>For how long a member is away, or was until a moment ago.</summary>
     private long AbsenceLocked(string member)
     {
-        if (!_absent.TryGetValue(member, out (long GoneAt, long? BackAt) times)) return 0;
+        if (!_absent.TryGetValue(member, out Absence? times)) return 0;
         long end = times.BackAt ?? node.Time.Now;
         return node.Time.Now - end > ReturnTime ? 0 : end - times.GoneAt;
     }
+
+    /// <param name="GoneAt">When the member went off the list.</param>
+    /// <param name="BackAt">When it returned.</param>
+    /// <param name="LeastSide">The smallest side that this node had without it.</param>
+    private sealed record Absence(long GoneAt, long? BackAt, uint LeastSide);
 }

@@ -363,7 +363,8 @@ internal sealed class SlotGives(
     {
         ClusterView view = views.Current;
         string name = link.Member.Name;
-        give = give with { Sender = view.Self.Name, IsLeaving = node.IsLeaving, Side = absences.SideWithout(name) };
+        give = give with { Sender = view.Self.Name, IsLeaving = node.IsLeaving };
+        if (give.Away == 0) give = give with { Side = absences.SideWithout(name) };
         (ulong clock, ulong notAfter) = (node.Clock.Now, 0);
         long began = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsEnded

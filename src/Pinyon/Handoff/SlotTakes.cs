@@ -88,7 +88,7 @@ internal sealed class SlotTakes(
     public async ValueTask<PeerResult> AnswerAsync(PeerRequest request)
     {
         var give = SlotGive.Of(request);
-        absences.Hear(give.Sender, give.Side);
+        if (give.Away == 0) absences.Hear(give.Sender, give.Side);
         ulong clock = request.Header.Clock;
         bool isRepeated = give.Receiver == Instance && HasTaken(give.Sender, clock);
         if (isRepeated) return new PeerResult(PeerStatus.Found, give.Slots.ToBytes(), Version: Instance);
@@ -117,12 +117,12 @@ internal sealed class SlotTakes(
     // the slots like a member that joins.
     private async Task AwaitAgainAsync(SlotGive warning)
     {
-        SlotSet slots = SlotSet.Empty;
+        SlotSet slots = absences.Heed(warning, warning.Slots & views.Current.Owned);
+        if (slots.IsEmpty) return;
         await views.ChangeAsync(view =>
         {
-            slots = warning.Slots & view.Owned;
             _shared |= slots;
-            SlotSet held = slots & view.Mine;
+            SlotSet held = slots & view.Mine & view.Owned;
             return view.States.With(held, SlotState.Awaited, view.Find(warning.Sender)?.Member).WithPartOf(held);
         });
         absences.Drop(warning, slots);

@@ -1,5 +1,7 @@
+using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Membership;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Handoff;
 
@@ -63,7 +65,7 @@ public sealed class LongAbsenceTests
             foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
             await SplitAsync(cluster, "ab", "c", itsList);
             await cluster.On('a').RemoveAsync(OfC[0]);
-            for (int i = 0; i < 30_000; i++) await cluster.On('a').RemoveAsync($"gone-{i}");
+            await FloodAsync(cluster, 'a');
             await cluster.SetAsync('c', OfC[2], "young");
 
             await HealAsync(cluster, "ab", "c", "abc");
@@ -73,6 +75,36 @@ public sealed class LongAbsenceTests
             (await cluster.GetAsync('b', OfC[2])).ShouldBe("young");
             (await cluster.GetAsync('b', OfA[0])).ShouldBe("old");
             cluster.ShouldBeSettled("abc");
+        });
+
+    [Theory]
+    [InlineData("ab")]
+    [InlineData("abc")]
+    public void SmallerSide_WhoseTombstonesWentEarly_CostsTheLargerOneNothing(string listOfLarger) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', OfA[0], "old");
+            await SplitAsync(cluster, "c", "ab", listOfLarger);
+            await FloodAsync(cluster, 'c');
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('b', OfA[0])).ShouldBe("old");
+        });
+
+    [Fact]
+    public void Warning_IsHeededOnceAndNotByAYoungerProcess() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.StopAsync('c');
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(5_000);
+            cluster.Start("c", "abc");
+            var warning = new SlotGive(SlotSet.All, "a") { Away = 4_000, Side = 2 << 16 };
+
+            cluster['c'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
+            cluster['b'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
+            cluster['b'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeTrue("others may have brought entries");
         });
 
     [Fact]
@@ -103,8 +135,14 @@ public sealed class LongAbsenceTests
             cluster['a'].Absences.Count.ShouldBe(1_024);
         });
 
+    private static async Task FloodAsync(ChangingCluster cluster, char name)
+    {
+        for (int i = 0; i < 30_000; i++) await cluster.On(name).RemoveAsync($"gone-{i}");
+    }
+
     private static async Task SplitAsync(ChangingCluster cluster, string side, string other, string listOfOther)
     {
+        await cluster.PassAsync(1_000);
         cluster.SetLinks(side, other, InProcessLink.Silent);
         foreach (char name in side) cluster.SetAt(name, side);
         foreach (char name in other) cluster.SetAt(name, listOfOther);
