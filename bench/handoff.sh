@@ -64,7 +64,7 @@ began=$(milliseconds)
 start 3
 echo "node3 was ready after $(($(milliseconds) - began)) ms"
 until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.05; done
-echo "node3 had all of its slots after $(($(milliseconds) - began)) ms, with $(statistic 3 entries) entries"
+echo "node3 had all of its slots after $(($(milliseconds) - began)) ms"
 
 sleep 5
 began=$(milliseconds)
