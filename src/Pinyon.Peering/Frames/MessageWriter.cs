@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Pinyon.Peering.Frames;
@@ -32,6 +33,7 @@ internal ref struct MessageWriter
     public static ReadOnlySpan<T> ElementsOf<T>(IReadOnlyList<T> list, ref T only)
     {
         if (list is T[] array) return array;
+        if (list is List<T> growing) return CollectionsMarshal.AsSpan(growing);
         if (list.Count != 1) return list.ToArray();
 
         only = list[0];

@@ -91,6 +91,13 @@ internal sealed unsafe class EntryIndex
         if (_entries.IsWithin(entry)) Sse.Prefetch0(_entries.At(entry));
     }
 
+    /// <summary>Asks for entries that will be looked at one after the other, so that the waits overlap.</summary>
+    public void Prefetch(scoped ReadOnlySpan<uint> entries)
+    {
+        if (!Sse.IsSupported) return;
+        foreach (uint entry in entries) Sse.Prefetch0(_entries.At(entry));
+    }
+
     /// <summary>Asks for the neighbours of an entry in its policy's list.</summary>
     public void PrefetchNeighbours(uint entry)
     {

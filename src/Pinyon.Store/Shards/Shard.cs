@@ -134,6 +134,7 @@ internal sealed class Shard : IDisposable
         {
             _register.ThrowIfClosed();
             int count = _index.CopyGroup(ref position, group);
+            _index.Prefetch(group[..count]);
             foreach (uint entry in group[..count])
             {
                 if (_memory.EndOf(entry) > now) pass.Offer(_memory, entry, ref filter);

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Observation;
 using Pinyon.Routing;
@@ -13,8 +12,10 @@ internal sealed class SlotMoves
     /// <summary>By slot: its place in <see cref="All"/>, from 1; 0 = it is not moving.</summary>
     private readonly ushort[] _places = new ushort[KeySlot.Count];
 
-    private readonly Dictionary<int, (long Entries, long Bytes)> _brought = [];
     private readonly Lock _lock = new();
+
+    /// <summary>By slot; null until something was brought.</summary>
+    private (int Entries, long Bytes)[]? _brought;
 
     /// <param name="all">One for each member.</param>
     public SlotMoves(IReadOnlyList<SlotMove> all)
@@ -37,10 +38,11 @@ internal sealed class SlotMoves
     {
         lock (_lock)
         {
-            foreach (ReplicaWrite write in writes.Where(static write => write.Bytes > 0))
+            _brought ??= new (int, long)[KeySlot.Count];
+            foreach (ref readonly ReplicaWrite write in writes.AsSpan())
             {
-                ref var sum = ref CollectionsMarshal.GetValueRefOrAddDefault(_brought, write.Key.Slot, out _);
-                sum = (sum.Entries + 1, sum.Bytes + write.Bytes);
+                ref (int Entries, long Bytes) sum = ref _brought[write.Key.Slot];
+                if (write.Bytes > 0) sum = (sum.Entries + 1, sum.Bytes + write.Bytes);
             }
         }
     }
@@ -50,8 +52,15 @@ internal sealed class SlotMoves
     {
         lock (_lock)
         {
-            var some = _brought.Where(each => slots.Contains(each.Key));
-            return (some.Sum(each => each.Value.Entries), some.Sum(each => each.Value.Bytes));
+            (long entries, long bytes) = (0, 0);
+            if (_brought is null) return (entries, bytes);
+            foreach (int slot in slots)
+            {
+                entries += _brought[slot].Entries;
+                bytes += _brought[slot].Bytes;
+            }
+
+            return (entries, bytes);
         }
     }
 
