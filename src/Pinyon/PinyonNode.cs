@@ -71,7 +71,12 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             var refill = new ReplicaRefill(_views, sources, _moves, _node);
             Absences = new Absences(_views, sources, EntryTimes.TombstoneLife, _node);
             _takes = new SlotTakes(_views, refill, Absences, _node, options.WaitsForJoin);
-            _gives = new SlotGives(_views, sources, _moves, refill, Absences, _node);
+            var given = new GivenSlots(_views);
+            _gives = new SlotGives(_views, sources, _moves, refill, Absences, _node)
+            {
+                Given = given,
+                Restarted = new RestartedMembers(_views, sources, given, _node),
+            };
             Channels = new Channels(_views, options.RequestTimeout, _node);
             Handler = new PeerService(_owners, _views, _gives, _takes, Budgets.RepliesSent, _node)
             {

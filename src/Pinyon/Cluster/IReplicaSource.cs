@@ -10,6 +10,9 @@ internal interface IReplicaSource
     /// <returns>What it still misses.</returns>
     Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
+    /// <summary>Sends writes that are for a slot's holder to its present owner: their member is gone.</summary>
+    void Redirect(IReadOnlyList<ReplicaWrite> writes);
+
     /// <summary>Counts what a member has not taken, and sends it again until it has.</summary>
     void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed);
 }

@@ -81,6 +81,9 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <summary>Which instance has asked for its slots last; 0 = none has.</summary>
     public ulong Instance { get; set; }
 
+    /// <summary>The <see cref="SlotTake.Unheld"/> that this node has sent the member last.</summary>
+    public SlotSet? ToldUnheld { get; set; }
+
     /// <summary>How often a new instance has asked for the slots of one that did not leave.</summary>
     public int Restarts { get; set; }
 

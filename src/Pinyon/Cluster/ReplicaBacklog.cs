@@ -27,6 +27,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     private readonly Dictionary<(IReplicaSource Source, CacheKey Key), ReplicaWrite> _waiting = [];
     private readonly HashSet<int> _owed = [];
     private readonly Dictionary<IReplicaSource, ulong> _owedSince = [];
+    private readonly HashSet<int> _forHolder = [];
+    private ulong _firstForHolder = ulong.MaxValue;
+    private (IReplicaSource? Source, List<ReplicaWrite> Writes) _sending = (null, []);
     private long _waitingBytes;
     private long _forgotten;
     private long _reported;
@@ -50,6 +53,16 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         get
         {
             lock (_lock) return _owed.Count == 0 ? SlotSet.Empty : SlotSet.All.Where(_owed.Contains);
+        }
+    }
+
+    /// <summary>The slots and the lowest version of the writes for a holder, until the backlog is settled. This node
+    /// has to keep their entries.</summary>
+    public (SlotSet Slots, ulong Since) ForHolder
+    {
+        get
+        {
+            lock (_lock) return (_forHolder.Count == 0 ? SlotSet.Empty : SlotSet.Of(_forHolder), _firstForHolder);
         }
     }
 
@@ -79,21 +92,37 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     public void Add(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
-        ReplicaBacklog? successor;
         bool isFirst = false;
         lock (_lock)
         {
-            successor = _successor;
-            if (successor is null)
+            if (!_isEnded)
             {
                 foreach (ReplicaWrite write in writes) KeepLocked(source, write);
                 isFirst = !_isSending && _waiting.Count > 0;
                 _isSending |= isFirst;
+                writes = [];
             }
         }
 
-        successor?.Add(source, writes);
+        if (writes.Count > 0) PassOn(source, writes);
         if (isFirst) _ = SendAllAsync();
+    }
+
+    /// <summary>Makes the entries of a group in some slots <see cref="Owed"/> to their holder, from a version on.
+    /// </summary>
+    public void Owe(IReplicaSource source, SlotSet slots, ulong since)
+    {
+        if (slots.IsEmpty) return;
+        lock (_lock)
+        {
+            _forgotten++;
+            _owed.UnionWith(slots.Slots());
+            _forHolder.UnionWith(slots.Slots());
+            _owedSince[source] = Math.Min(since, _owedSince.GetValueOrDefault(source, ulong.MaxValue));
+            _firstForHolder = Math.Min(since, _firstForHolder);
+        }
+
+        replica.NoteBehind();
     }
 
     /// <summary>The lowest version that is <see cref="Owed"/> of a group; the highest possible if none is.</summary>
@@ -111,6 +140,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             if (forgotten != _forgotten) return;
             _owed.Clear();
             _owedSince.Clear();
+            NoteIfSettledLocked();
         }
     }
 
@@ -119,20 +149,40 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     /// added later. Null: there is none.</param>
     public void End(ReplicaBacklog? successor = null)
     {
-        KeyValuePair<(IReplicaSource Source, CacheKey Key), ReplicaWrite>[] left;
+        (IReplicaSource Source, ReplicaWrite Write)[] left;
+        KeyValuePair<IReplicaSource, ulong>[] owed;
         lock (_lock)
         {
-            left = [.. _waiting];
+            owed = [.. _owedSince];
+            left =
+            [
+                .. _sending.Writes.Select(write => (_sending.Source!, write)),
+                .. _waiting.Select(waiting => (waiting.Key.Source, waiting.Value)),
+            ];
             _waiting.Clear();
             _waitingBytes = 0;
             _isEnded = true;
             _successor = successor;
         }
 
-        foreach (var same in left.GroupBy(waiting => waiting.Key.Source, waiting => waiting.Value))
+        foreach ((IReplicaSource source, ulong since) in owed) successor?.Owe(source, Owed, since);
+        foreach (var same in left.GroupBy(each => each.Source, each => each.Write))
         {
-            successor?.Add(same.Key, [.. same]);
+            PassOn(same.Key, [.. same]);
         }
+    }
+
+    private void PassOn(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
+    {
+        if (_successor is null) source.Redirect([.. writes.Where(static write => write.IsForHolder)]);
+        else _successor.Add(source, writes);
+    }
+
+    private void NoteIfSettledLocked()
+    {
+        if (_isSending || _owed.Count > 0) return;
+        _forHolder.Clear();
+        _firstForHolder = ulong.MaxValue;
     }
 
     private async Task SendAllAsync()
@@ -151,7 +201,14 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
                 // Whatever it was, these are still missed.
             }
 
-            Return(source!, left);
+            lock (_lock)
+            {
+                _isRefused = left.Count > 0;
+                _sending = (null, []);
+                if (_isEnded) continue;   // they were passed on
+                foreach (ReplicaWrite write in left) KeepLocked(source!, write);
+            }
+
             if (left.Count > 0) await Task.Delay(RetryAfter, time);
         }
 
@@ -161,14 +218,21 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     private void KeepLocked(IReplicaSource source, in ReplicaWrite write)
     {
+        if (write.IsForHolder)
+        {
+            _forHolder.Add(write.Key.Slot);
+            _firstForHolder = Math.Min(_firstForHolder, write.Version);
+        }
+
         if (_waiting.TryGetValue((source, write.Key), out ReplicaWrite known))
         {
-            if (write.Version >= known.Version) _waiting[(source, write.Key)] = write;   // writers overtake each other
+            ReplicaWrite last = write.Version >= known.Version ? write : known;   // writers overtake each other
+            _waiting[(source, write.Key)] = last with { IsForHolder = write.IsForHolder || known.IsForHolder };
             return;
         }
 
         long bytes = _waitingBytes + write.Key.Bytes.Length;
-        if (_isEnded || _waiting.Count == MaxWaiting || bytes > MaxWaitingBytes)
+        if (_waiting.Count == MaxWaiting || bytes > MaxWaitingBytes)
         {
             _forgotten++;
             if (!write.IsInstead) return;
@@ -197,24 +261,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             }
 
             source = first;
+            _sending = (first, next);
             _isSending = next.Count > 0;
+            NoteIfSettledLocked();
             return next;
         }
-    }
-
-    private void Return(IReplicaSource source, IReadOnlyList<ReplicaWrite> left)
-    {
-        ReplicaBacklog? successor;
-        lock (_lock)
-        {
-            successor = _successor;
-            _isRefused = left.Count > 0;
-            foreach (ReplicaWrite write in left)
-            {
-                if (successor is null) KeepLocked(source, write);
-            }
-        }
-
-        successor?.Add(source, left);
     }
 }

@@ -10,6 +10,9 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     /// <summary>This node wrote it in place of the slot's owner (R6).</summary>
     public bool IsInstead { get; init; }
 
+    /// <summary>Such a write on its way to the slot's holder. It follows the slot until a holder has it.</summary>
+    public bool IsForHolder { get; init; }
+
     /// <summary>Of its key and value, if a pass is to count it; else 0.</summary>
     public int Bytes { get; init; }
 }

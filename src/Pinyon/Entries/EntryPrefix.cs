@@ -12,6 +12,7 @@ internal readonly ref struct EntryPrefix
     //     bit 0: there is no value, and that is known
     //     bit 1: the two times are there, in milliseconds on this node's clock
     //     bit 2: tags are there
+    //     bit 3: this node has loaded it in place of the owner
     //
     // The store's own time to live ends the entry; with a time of grace, that is later than `expires at`.
 
@@ -21,10 +22,14 @@ internal readonly ref struct EntryPrefix
     private const byte AbsentBit = 1;
     private const byte TimesBit = 2;
     private const byte TagsBit = 4;
+    private const byte ProvisionalBit = 8;
     private const int TimesLength = 16;
 
     /// <summary>It is known that the key has no value.</summary>
     public bool IsAbsent { get; init; }
+
+    /// <summary>A stand-in has loaded it, and knew nothing of the key. It yields to what the owner has (R3).</summary>
+    public bool IsProvisional { get; init; }
 
     /// <summary>When to load it anew; 0 = there are no times.</summary>
     public long RefreshAt { get; init; }
@@ -36,7 +41,7 @@ internal readonly ref struct EntryPrefix
     public ReadOnlySpan<byte> Tags { get; init; }
 
     /// <summary>Whether an entry needs a prefix at all.</summary>
-    public bool IsNeeded => IsAbsent || RefreshAt != 0 || !Tags.IsEmpty;
+    public bool IsNeeded => IsAbsent || IsProvisional || RefreshAt != 0 || !Tags.IsEmpty;
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + Tags.Length;
 
@@ -58,6 +63,7 @@ internal readonly ref struct EntryPrefix
         return new EntryPrefix
         {
             IsAbsent = (kind & AbsentBit) != 0,
+            IsProvisional = (kind & ProvisionalBit) != 0,
             RefreshAt = refreshAt,
             ExpiresAt = expiresAt,
             Tags = tags,
@@ -73,7 +79,8 @@ internal readonly ref struct EntryPrefix
     {
         var stored = new byte[Length + value.Length];
         bool hasTimes = RefreshAt != 0;
-        stored[0] = (byte)((IsAbsent ? AbsentBit : 0) | (hasTimes ? TimesBit : 0) | (Tags.IsEmpty ? 0 : TagsBit));
+        stored[0] = (byte)((IsAbsent ? AbsentBit : 0) | (hasTimes ? TimesBit : 0) | (Tags.IsEmpty ? 0 : TagsBit)
+            | (IsProvisional ? ProvisionalBit : 0));
         Span<byte> rest = stored.AsSpan(1);
         if (hasTimes)
         {

@@ -41,6 +41,10 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
         store.Remove(key.Entry, options, time.Now);
 
+    /// <summary>Whether a key has neither an entry nor a tombstone: the oldest removal fails against both.</summary>
+    public bool IsBlank(in CacheKey key) =>
+        Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
+
     /// <summary>The highest version of the tombstones that went early, of this key or of others.</summary>
     public ulong FloorOf(in CacheKey key) => store.FloorAt(key.Slot % store.Floors);
 

@@ -16,6 +16,9 @@ internal readonly record struct KeptEntry(
     /// <summary>Bytes of its value, without a prefix.</summary>
     public long Length { get; init; }
 
+    /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
+    public bool IsProvisional { get; init; }
+
     /// <summary>Takes it from what the store has.</summary>
     /// <param name="info">What the store knows.</param>
     /// <param name="stored">The bytes of a marked entry, its whole prefix at least.</param>
@@ -33,6 +36,7 @@ internal readonly record struct KeptEntry(
             stored.AsMemory(prefix.Length - tags, tags))
         {
             Length = info.Length - prefix.Length,
+            IsProvisional = prefix.IsProvisional,
         };
     }
 }

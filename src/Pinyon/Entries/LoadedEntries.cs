@@ -12,6 +12,9 @@ internal sealed class LoadedEntries(
     /// </summary>
     private const long RetryAfter = 1000;
 
+    /// <summary>Whether this node holds a slot. If not, it loads in place of the owner (R6).</summary>
+    public required Func<int, bool> Holds { get; init; }
+
     public ulong NextVersion() => clock.Next();
 
     public LoadOutcome? Look(in CacheKey key)
@@ -61,6 +64,7 @@ internal sealed class LoadedEntries(
             long expiresAt = EntryTimes.At(timeToLive, now);
             var prefix = new EntryPrefix
             {
+                IsProvisional = IsProvisional(key),
                 RefreshAt = RefreshAt(now, expiresAt),
                 ExpiresAt = expiresAt,
                 Tags = TagList.Of(result.Tags),
@@ -84,7 +88,12 @@ internal sealed class LoadedEntries(
         long timeToLive = times.NotFound(EntryTimes.InMilliseconds(result.TimeToLive));
         if (keep && result.Keep && timeToLive != 0)
         {
-            var prefix = new EntryPrefix { IsAbsent = true, Tags = TagList.Of(result.Tags) };
+            var prefix = new EntryPrefix
+            {
+                IsAbsent = true,
+                IsProvisional = IsProvisional(key),
+                Tags = TagList.Of(result.Tags),
+            };
             Keep(key, prefix, default, new WriteOptions(version, ExpiresAt: EntryTimes.At(timeToLive, time.Now)));
         }
         else if (keep)
@@ -92,6 +101,12 @@ internal sealed class LoadedEntries(
             Drop(key, version);
         }
     }
+
+    // Not if it replaces a write or a tombstone: what that has replaced must not come back.
+    private bool IsProvisional(in CacheKey key) => !Holds(key.Slot)
+        && (reader.Peek(key, out KeptEntry kept) is { State: EntryState.Absent, Version: > 0 }
+            || kept.IsProvisional
+            || writer.IsBlank(key));
 
     // An old value that a load has overtaken must not be found again, whether or not there is a new one to keep.
     private void Drop(in CacheKey key, ulong version) =>

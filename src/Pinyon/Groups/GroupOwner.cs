@@ -79,7 +79,10 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         FlightTable? flights = options.HasLoader ? new FlightTable() : null;
         if (flights is not null)
         {
-            var loaded = new LoadedEntries(_reader, writer, times, node.Clock, node.Time);
+            var loaded = new LoadedEntries(_reader, writer, times, node.Clock, node.Time)
+            {
+                Holds = slot => views.Current.IsMine(slot),
+            };
             _loads = new ReadThrough(options, loaded, flights, this, Counters, node.TimeProvider);
         }
 
@@ -246,6 +249,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
             _sweep.Step(_floors.HasSlots ? SweepWorkOfSlots : SweepWork);
             Copies?.Tick(_node.Time.Now, maxWork);
             Rights.Tick();
+            Clears.Tick(_views);
         }
         finally
         {

@@ -11,6 +11,9 @@ internal sealed class GivenSlots(ViewPublisher views)
     /// <summary>By slot: after which farewell it is forgotten.</summary>
     private readonly int[] _farewells = new int[KeySlot.Count];
 
+    /// <summary>By slot: the instance that it was given to last.</summary>
+    private readonly ulong[] _givenTo = new ulong[KeySlot.Count];
+
     private readonly Lock _lock = new();
     private SlotSet _closing = SlotSet.Empty;
     private int _lastFarewell;
@@ -25,9 +28,23 @@ internal sealed class GivenSlots(ViewPublisher views)
         lock (_lock) Volatile.Write(ref _closing, _closing | slots);
     }
 
-    public void EndClosing(SlotSet slots)
+    /// <param name="slots">The slots.</param>
+    /// <param name="instance">The instance that has them now; 0 if this node has taken them back.</param>
+    public void EndClosing(SlotSet slots, ulong instance)
     {
+        foreach (int slot in slots) _givenTo[slot] = instance;
         lock (_lock) Volatile.Write(ref _closing, _closing - slots);
+    }
+
+    /// <summary>Those of some slots that an instance has not got from this node.</summary>
+    public SlotSet NotGivenTo(ulong instance, SlotSet slots) => slots.Where(slot => _givenTo[slot] != instance);
+
+    /// <summary>Pings all members, since none may have been asked lately, and forgets the slots of lost ones.</summary>
+    public async Task NoticeLostAsync()
+    {
+        await Task.WhenAll(
+            views.Current.Links.Where(link => link.State is not LinkState.Down).Select(link => link.AnswersAsync()));
+        await ForgetLostAsync();
     }
 
     /// <summary>Forgets slots when no earlier request can be under way.</summary>

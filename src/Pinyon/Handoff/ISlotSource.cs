@@ -23,6 +23,9 @@ internal interface ISlotSource
     /// <summary>How many members keep an entry besides its owner.</summary>
     int Replicas { get; }
 
+    /// <summary>Notes in a member's backlog that it is to get all entries of some slots.</summary>
+    void Owe(MemberLink owner, SlotSet slots);
+
     /// <summary>Brings each member what there is of the slots that it gets. What a member does not take at once is in
     /// its <see cref="MemberLink.Missed"/>. Ends early when no member can have all any more. Does not throw.</summary>
     Task BringAsync(SlotMoves moves);

@@ -53,18 +53,19 @@ internal sealed class SlotGives(
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
 
     private readonly WorkLoop _loop = new(views, node.Logger, LongestPause);
-    private readonly LostInstances _lost = new(node.Time);
-    private readonly GivenSlots _given = new(views);
-
-    /// <summary>By slot: the instance that it was given to last.</summary>
-    private readonly ulong[] _givenTo = new ulong[KeySlot.Count];
-
     private readonly Lock _lock = new();
 
-    /// <summary>Slots of lost owners that this node has taken along when it began to leave; each only once.</summary>
+    /// <summary>Slots of lost owners that this node has taken along while it leaves; each only once.</summary>
     private SlotSet _saved = SlotSet.Empty;
 
+    /// <summary>Calls of <see cref="LeaveAsync"/> that are under way.</summary>
+    private int _leaves;
+
     private HandoffStatistics _past;
+
+    public required GivenSlots Given { get; init; }
+
+    public required RestartedMembers Restarted { get; init; }
 
     /// <summary>What is on its way, and what was.</summary>
     public HandoffStatistics Statistics
@@ -96,9 +97,10 @@ internal sealed class SlotGives(
         bool isFirst = !node.IsLeaving;
         node.IsLeaving = true;
         if (IsReplaced) return;
+        Interlocked.Increment(ref _leaves);
         try
         {
-            await NoticeLostAsync().WaitAsync(cancellationToken);
+            await Given.NoticeLostAsync().WaitAsync(cancellationToken);
             Wake();
             await _loop.WhenIdle.WaitAsync(cancellationToken);
 
@@ -116,6 +118,10 @@ internal sealed class SlotGives(
             TellWhatStays();
             throw;
         }
+        finally
+        {
+            Interlocked.Decrement(ref _leaves);
+        }
     }
 
     private void TellWhatStays()
@@ -131,7 +137,7 @@ internal sealed class SlotGives(
     {
         ClusterView view = views.Current;
         SlotSet own = view.Mine & view.Owned;
-        SlotSet leaving = _given.Closing | (view.Mine - own);
+        SlotSet leaving = Given.Closing | (view.Mine - own);
         return node.IsLeaving
             ? leaving | own.Where(slot => SlotMoves.NextHolderOf(view, slot, isLeaving: true) is not null)
             : leaving;
@@ -141,8 +147,8 @@ internal sealed class SlotGives(
     {
         if (before.Members != after.Members)
         {
-            _lost.Keep(after);
-            _ = _given.ForgetAsync(after.States.In(SlotState.Given));
+            Restarted.Keep(after);
+            _ = Given.ForgetAsync(after.States.In(SlotState.Given));
         }
         else if ((after.Mine - after.Owned - before.Mine).IsEmpty)
         {
@@ -154,8 +160,8 @@ internal sealed class SlotGives(
 
     void IViewObserver.Noticed(MemberLink link)
     {
-        _lost.Note(link);
-        if (link.State is LinkState.Down) _ = _given.ForgetLostAsync();
+        Restarted.Note(link);
+        if (link.State is LinkState.Down) _ = Given.ForgetLostAsync();
         if (link.CanTake || node.IsLeaving) Wake();
     }
 
@@ -172,20 +178,8 @@ internal sealed class SlotGives(
         MemberLink? link = views.Current.Find(take.Sender);
         if (link is not null)
         {
-            long lostAt = _lost.LostAt(link);
-            bool isNew = link.Instance != take.Instance && (take.IsStarting || lostAt != 0);
-            bool wasKilled = take.IsStarting && !link.IsLeaving && !link.IsJoining;
-            (link.Instance, link.IsLeaving, link.IsJoining) = (take.Instance, false, false);
             Task back = link.State is LinkState.Down ? link.AnswersAsync() : Task.CompletedTask;
-            if (isNew) _lost.NoteStart(link);
-            if (isNew && wasKilled) link.Restarts++;
-            if (isNew && sources.Any(source => !source.IsEmpty))
-            {
-                // It may ask again while it starts, and have some of them from this node already.
-                SlotSet missing = take.Slots.Where(slot => _givenTo[slot] != take.Instance);
-                await StandDownAsync(link, missing, lostAt, wasKilled);
-            }
-
+            bool isNew = await Restarted.HearAsync(link, take);
             refill.Note(link, take.Instance);
             Wake();
 
@@ -193,8 +187,8 @@ internal sealed class SlotGives(
             if (isNew) await back.EndsWithinAsync(AnswerTime / 2, node.TimeProvider, CancellationToken.None);
         }
 
-        SlotSet held = take.Slots & (views.Current.Mine | _given.Closing);
-        bool isBusy = take.Slots.IsEmpty ? IsMoving() : link is null && take.IsStarting;
+        SlotSet held = take.Slots & (views.Current.Mine | Given.Closing);
+        bool isBusy = take.Slots.IsEmpty ? IsMoving() : link is null && (take.IsStarting || take.Unheld is not null);
         PeerStatus status = isBusy ? PeerStatus.Busy : PeerStatus.Found;
         return new PeerResult(status, held.ToBytes(), Flags: absences.SideWithout(take.Sender));
     }
@@ -203,39 +197,8 @@ internal sealed class SlotGives(
         || !views.Current.States.In(SlotState.Awaited).IsEmpty
         || SlotMoves.Due(views.Current, node.IsLeaving).Count > 0;
 
-    // A member has started anew, and this node has answered in its place, or has kept replicas: what is here is brought
-    // to it like everything else. So is what this node has of other owners that are lost, if the member comes first in
-    // their place: no other one has it. What is left of slots that this node has just given to the last instance is out
-    // of date, and is hidden first, unless this node keeps a replica of them. After a kill each replica brings
-    // what it has: those before it may have been killed too, and be back before this node has noticed.
-    private async Task StandDownAsync(MemberLink link, SlotSet wanted, long lostAt, bool wasKilled)
-    {
-        await views.ChangeAsync(view => view.States.With(
-            (wanted & view.OwnedBy(link) & view.States.In(SlotState.Given)) - _given.Closing,
-            SlotState.Others));
-        await NoticeLostAsync();
-        await views.ChangeAsync(view =>
-        {
-            Func<MemberLink, bool> hasEntries =
-                view.Links.Where(other => other != link && !_lost.IsEmpty(other, lostAt)).ToHashSet().Contains;
-            SlotSet slots = (wanted & view.OwnedBy(link))
-                | view.Lost.Where(slot => view.Follows(slot, other => other == link));
-            slots = (slots & view.Kept(ClusterView.MostStandIns)).Where(slot => !view.Follows(slot, hasEntries));
-            if (wasKilled) slots |= wanted & view.OwnedBy(link) & view.Kept(sources.Max(source => source.Replicas));
-            return view.States.With(slots & view.States.In(SlotState.Others), SlotState.Held);
-        });
-    }
-
-    /// <summary>Finds out which members are lost: perhaps none has been asked since.</summary>
-    private async Task NoticeLostAsync()
-    {
-        await Task.WhenAll(
-            views.Current.Links.Where(link => link.State is not LinkState.Down).Select(link => link.AnswersAsync()));
-        await _given.ForgetLostAsync();
-    }
-
     // This node leaves, and comes first in place of a lost owner: what it has written there, or kept as a replica, may
-    // be nowhere else.
+    // be nowhere else. Not after the leave: it would accept writes again, and may end at any moment.
     private Task HoldLostAsync() => views.ChangeAsync(view =>
     {
         SlotSet lost = view.Links
@@ -250,7 +213,7 @@ internal sealed class SlotGives(
     private async Task<WorkRound> MoveAsync()
     {
         if (IsReplaced) return WorkRound.Over;
-        if (node.IsLeaving) await HoldLostAsync();
+        if (Volatile.Read(ref _leaves) > 0) await HoldLostAsync();
         Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
         SlotMove?[] offers = await Task.WhenAll(due.Select(pair => OfferAsync(pair.Key, pair.Value)));
@@ -321,7 +284,7 @@ internal sealed class SlotGives(
         {
             slots = (move.Slots & view.Mine)
                 .Where(slot => SlotMoves.NextHolderOf(view, slot, node.IsLeaving) == move.To);
-            _given.BeginClosing(slots);
+            Given.BeginClosing(slots);
             return view.States.With(slots, SlotState.Given, move.To.Member);
         });
         if (slots.IsEmpty) return false;
@@ -334,13 +297,12 @@ internal sealed class SlotGives(
                 slots & view.States.In(SlotState.Given), SlotState.Held));
         }
 
-        foreach (int slot in slots) _givenTo[slot] = isGiven ? move.Instance : 0;
-        _given.EndClosing(slots);
+        Given.EndClosing(slots, isGiven ? move.Instance : 0);
         if (!isGiven) return false;
         lock (_lock) _past = _past with { SlotsGiven = _past.SlotsGiven + slots.Count };
         (long entries, long bytes) = moves.CountOf(slots);
         NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes >> 20);
-        _ = _given.ForgetAsync(slots);
+        _ = Given.ForgetAsync(slots);
         return true;
     }
 

@@ -23,8 +23,9 @@ internal sealed class SlotTakes(
     //   one has the slot         it brings all that is in it, and gives it (SlotGives). It is asked again now and then,
     //                            since it may be lost, or give the slot to another member
     //   no member has it         in two rounds, one after the other: in a single one a slot could slip through, on its
-    //                            way between two members. This node holds it, with what it has itself
-    //   one cannot be reached    it counts as one that has nothing
+    //                            way between two members. This node holds it, with what it has itself. One that starts
+    //                            names it in the second round, and replicas and stand-ins bring what they have
+    //   one cannot be reached    it counts as one that has nothing. When it is back, it brings its replicas too
     //
     // What this node holds already is asked for too when it meets members anew: after a split both sides have it.
 
@@ -43,6 +44,10 @@ internal sealed class SlotTakes(
     /// <summary>Members whose last gift is remembered.</summary>
     private const int MostGivers = 10_000;
 
+    /// <summary>Milliseconds after the start in which replicas are asked; well within a tombstone's life.</summary>
+    public const long LongestRecovery = 5 * 60_000;
+
+    private readonly long _startedAt = node.Time.Now;
     private readonly WorkLoop _loop = new(views, node.Logger, LongestPause);
     private readonly Lock _lock = new();
     private readonly HashSet<MemberLink> _met = [];
@@ -56,6 +61,9 @@ internal sealed class SlotTakes(
 
     /// <summary>What no member had when they were asked last.</summary>
     private SlotSet _free = SlotSet.Empty;
+
+    /// <summary>What no member had while this node was starting; null before the first answers.</summary>
+    private volatile SlotSet? _unheld;
 
     private volatile bool _mayAsk = !waitsForJoin;
 
@@ -170,18 +178,26 @@ internal sealed class SlotTakes(
 
     void IViewObserver.Noticed(MemberLink link)
     {
-        if (!_loop.WhenIdle.IsCompleted) Wake();
+        if (!_loop.WhenIdle.IsCompleted || IsUntold(link)) Wake();
     }
+
+    private bool IsUntold(MemberLink link) =>
+        link.CanTake && UnheldFor(link) is not null && !views.Current.Owned.IsEmpty && !node.IsLeaving;
+
+    private SlotSet? UnheldFor(MemberLink link) =>
+        _unheld is { } unheld && unheld.Count != link.ToldUnheld?.Count && node.Time.Now - _startedAt <= LongestRecovery
+            ? unheld
+            : null;
 
     /// <summary>Asks the members once.</summary>
     private async Task<WorkRound> TakeAsync()
     {
         ClusterView view = views.Current;
         bool isAwaiting = !view.States.In(SlotState.Awaited).IsEmpty;
-        MemberLink[] asked = [.. view.Links.Where(link => isAwaiting || !_met.Contains(link))];
+        MemberLink[] asked = [.. view.Links.Where(link => isAwaiting || !_met.Contains(link) || IsUntold(link))];
         SlotSet unheld = await AskAsync(view, asked);
-        SlotSet free = _free;
-        SlotSet settled = unheld & free;
+        SlotSet settled = unheld & _free;
+        if (IsStarting) _unheld = (_unheld ?? SlotSet.Empty) | unheld;
         await views.ChangeAsync(now => WithHolders(now, settled));
         if (!IsAnyUnknown(views.Current)) _known.TrySetResult();
         _free = unheld;
@@ -195,7 +211,8 @@ internal sealed class SlotTakes(
         lock (_lock)
         {
             ClusterView now = views.Current;
-            if (now.Members != view.Members || !now.States.In(SlotState.Awaited).IsEmpty || _holders.Count > 0)
+            if (now.Members != view.Members || !now.States.In(SlotState.Awaited).IsEmpty || _holders.Count > 0
+                || now.Links.Any(IsUntold))
             {
                 return false;
             }
@@ -212,7 +229,7 @@ internal sealed class SlotTakes(
     private async Task<SlotSet> AskAsync(ClusterView view, MemberLink[] links)
     {
         if (view.Owned.IsEmpty) return view.Owned;
-        var take = new SlotTake(view.Owned, view.Self.Name, Instance, IsStarting);
+        var take = new SlotTake(view.Owned, view.Self.Name, Instance, IsStarting) { Age = node.Time.Now - _startedAt };
         Member[] strangers;
         lock (_lock) strangers = [.. _left.Where(member => view.Find(member.Name) is null)];
         KeyValuePair<string, SlotSet>[] answers = await Task.WhenAll(
@@ -226,7 +243,7 @@ internal sealed class SlotTakes(
 
     private async Task<KeyValuePair<string, SlotSet>> AskAsync(MemberLink link, SlotTake take)
     {
-        take = take with { Side = absences.SideWithout(link.Member.Name) };
+        take = take with { Side = absences.SideWithout(link.Member.Name), Unheld = UnheldFor(link) };
         long began = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsEnded && Since(began) < LongestAsking)
         {
@@ -235,12 +252,14 @@ internal sealed class SlotTakes(
                 // One that leaves does not say its name: it would be given slots again.
                 if (node.IsLeaving) take = take with { Sender = "" };
                 PeerReply reply = await link.AskAsync(RequestOf(take), AnswerTime, CancellationToken.None);
-                if (reply.Results[0].Status is PeerStatus.Busy && Since(began) < LongestNews)
+                if (reply.Results[0].Status is PeerStatus.Busy && take.IsStarting && Since(began) < LongestNews)
                 {
                     await views.DelayAsync(Step);
                     continue;
                 }
 
+                bool isTold = take.Unheld is not null && reply.Results[0].Status is not PeerStatus.Busy;
+                if (isTold) link.ToldUnheld = take.Unheld;
                 absences.Hear(link.Member.Name, reply.Results[0].Flags);
                 refill.Note(link, reply.Results[0].Version);
                 return new(link.Member.Name, SlotsOf(reply));

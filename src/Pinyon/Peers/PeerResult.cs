@@ -23,6 +23,10 @@ internal readonly record struct PeerResult(
     long TimeToLive = 0,
     Member? Owner = null)
 {
+    /// <summary>In the flags of <see cref="PeerStatus.Moved"/>, beside the place of a stand-in: the members before it
+    /// are down or leaving, so the request to it is final (R6).</summary>
+    public const uint FinalStandIn = 0x100;
+
     /// <summary>A value above this length is sent in pieces, from where it lies.</summary>
     public const int LongestInMemory = 64 << 10;
 

@@ -50,6 +50,9 @@ internal sealed class GroupReplicas(
     /// <summary>How many members keep an entry besides its owner, if there are so many.</summary>
     public int Count => options.Replicas;
 
+    /// <summary>Whether a stand-in loads what it lacks.</summary>
+    public bool HasLoader => options.HasLoader;
+
     /// <summary>Keys read at further members because their owner could not be reached.</summary>
     public Counter StandInReads { get; } = new();
 
@@ -189,7 +192,12 @@ internal sealed class GroupReplicas(
         var builder = new BatchBuilder<MemberLink>([.. writes.Select(write => items[write.Place])]);
         for (int i = 0; i < writes.Count; i++)
         {
-            foreach (MemberLink replica in Calls.KeepersOf(view, writes[i])) builder.Add(replica, i);
+            MemberLink? lost = writes[i].IsInstead ? view.LinkToOwner(writes[i].Key.Slot) : null;
+            if (lost is not null) Calls.Miss(lost, [writes[i] with { IsForHolder = true }]);
+            foreach (MemberLink replica in Calls.KeepersOf(view, writes[i]))
+            {
+                if (replica != lost) builder.Add(replica, i);
+            }
         }
 
         List<Batch<MemberLink>> batches = builder.Build();

@@ -34,6 +34,9 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
     /// <summary>No caller waits.</summary>
     public bool IsLate { get; init; }
 
+    /// <summary>Only a member that holds their slots, or awaits them, may take the entries.</summary>
+    public bool IsForHolder { get; init; }
+
     /// <summary>The bytes of the keys and values that were sent so far.</summary>
     public long Sent { get; private set; }
 
@@ -51,7 +54,8 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         List<int> open = [.. Enumerable.Range(0, items.Count)];
         for (int tries = 1; open.Count > 0 && tries <= PeerRequest.MaxLate; tries++)
         {
-            PeerReply reply = await SendAsync([.. open.Select(place => items[place])], Until, cancellationToken);
+            IReadOnlyList<PeerItem> sent = tries == 1 ? items : [.. open.Select(place => items[place])];
+            PeerReply reply = await SendAsync(sent, Until, cancellationToken);
             int[] asked = [.. open];
             open.Clear();
             for (int i = 0; i < asked.Length; i++)
@@ -109,8 +113,8 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         // It takes them however late they come, but not when its tombstones may be gone (R8).
         ulong now = node.Clock.Now;
         _notAfter = HybridClock.Add(Math.Max(now, _clock), TombstoneLife);
-        var header = new PeerHeader(views.Current.Ring, now, Final: false, _notAfter);
-        for (int i = 0; i < items.Count; i++) Sent += items[i].Key.Bytes.Length + items[i].Length;
+        var header = new PeerHeader(views.Current.Ring, now, Final: IsForHolder, _notAfter);
+        foreach (PeerItem item in items) Sent += item.Key.Bytes.Length + item.Length;
         var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
         return replica.AskAsync(request, until.Remaining, cancellationToken);
     }

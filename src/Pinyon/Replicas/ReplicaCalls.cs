@@ -25,9 +25,19 @@ internal sealed class ReplicaCalls(
     /// <summary>How long a replica has to take what it has missed. Nothing waits for it.</summary>
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(3);
 
+    /// <summary>While a slot changes hands, each of its two members names the other one.</summary>
+    private static readonly TimeSpan RedirectPause = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Bytes of keys and values after which a call is full; one item more is less than what peers accept.
     /// </summary>
     private const long FullCall = 4 << 20;
+
+    /// <summary>The same in a pass, so that its calls fit a lane. Long calls were slower, and their buffers caused full
+    /// garbage collections that delayed clients.</summary>
+    private const long FullCallOfPass = 56 << 10;
+
+    /// <summary>What a message needs for an item besides its key and value, about.</summary>
+    private const int ItemBytes = 16;
 
     private readonly CancellationTokenSource _ended = new();
 
@@ -56,6 +66,9 @@ internal sealed class ReplicaCalls(
         return view.OthersOf(slot, isBehindAll ? Replicas + 1 : Replicas);
     }
 
+    /// <inheritdoc cref="ReplicaEntries.IsProvisional"/>
+    public bool IsProvisional(in CacheKey key) => options.HasLoader && entries.IsProvisional(key);
+
     /// <summary>Sends a replica what a caller waits for.</summary>
     /// <returns>A result for each; null for one that was not answered in time.</returns>
     public Task<PeerResult?[]> AskAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes, Deadline until) =>
@@ -67,6 +80,13 @@ internal sealed class ReplicaCalls(
         if (missed.Count == 0) return;
         Skipped.Add(missed.Count);
         replica.Missed.Add(this, missed);
+    }
+
+    /// <inheritdoc/>
+    public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+    {
+        if (views.IsEnded) return;
+        foreach (ReplicaWrite write in writes) SendToHolder(views.Current.LinkToOwner(write.Key.Slot), write);
     }
 
     /// <inheritdoc/>
@@ -87,16 +107,49 @@ internal sealed class ReplicaCalls(
     private async Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
         MemberLink replica, IReadOnlyList<ReplicaWrite> writes, TimeSpan timeout, Pace? pace = null)
     {
-        ReplicaWrite[] sent = [.. writes.Where(write => IsFor(replica, write))];
         try
         {
-            PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, pace, _ended.Token);
-            return [.. sent.Where((_, i) => IsMissed(results[i]))];
+            return [.. await SendAsync(isForHolder: false), .. await SendAsync(isForHolder: true)];
         }
         catch (Exception fault) when (fault is OperationCanceledException or ObjectDisposedException)
         {
-            return [];   // the node has ended
+            return _ended.IsCancellationRequested ? [] : writes;   // the node has ended, or the link
         }
+
+        async Task<ReplicaWrite[]> SendAsync(bool isForHolder)
+        {
+            ReplicaWrite[] sent = [.. writes.Where(write => write.IsForHolder == isForHolder && IsFor(replica, write))];
+            if (sent.Length == 0) return [];
+            PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, pace, _ended.Token);
+            if (!Array.Exists(results, IsMissed)) return [];
+            if (isForHolder && replica.State is not LinkState.Down) await views.DelayAsync(RedirectPause);
+            return [.. sent.Where((write, i) => IsMissed(results[i]) && !TryFollow(replica, write, results[i]))];
+        }
+    }
+
+    // The owner may have given the slot away, and end in a moment: the write goes where the slot has gone. If that
+    // member is lost, it goes back to the owner.
+    private bool TryFollow(MemberLink asked, in ReplicaWrite write, PeerResult? result)
+    {
+        if (!write.IsForHolder) return false;
+        ClusterView view = views.Current;
+        bool isMoved = result is { Status: PeerStatus.Moved };
+        bool isHere = isMoved && view.IsMine(write.Key.Slot);
+        MemberLink? next = isMoved ? view.Find(result?.Owner?.Name ?? "")
+            : asked.State is LinkState.Down ? view.LinkToOwner(write.Key.Slot)
+            : null;
+        if (!isHere && (next is null or { State: LinkState.Down } || next == asked)) return false;
+        SendToHolder(isHere ? null : next, write);
+        return true;
+    }
+
+    /// <param name="holder">The slot's holder; null if it is this node, whose replicas then get the write.</param>
+    /// <param name="write">What this node has written in place of the owner.</param>
+    public void SendToHolder(MemberLink? holder, in ReplicaWrite write)
+    {
+        List<MemberLink> members = holder is null ? views.Current.OthersOf(write.Key.Slot, Replicas) : [holder];
+        ReplicaWrite[] next = [write with { IsForHolder = holder is not null }];
+        foreach (MemberLink member in members) member.Missed.Add(this, next);
     }
 
     /// <summary>Whether a member is to have a key: as its owner, as a replica or as its next holder. Keys of a slot
@@ -105,6 +158,7 @@ internal sealed class ReplicaCalls(
     {
         ClusterView view = views.Current;
         int slot = write.Key.Slot;
+        if (write.IsForHolder) return true;
         if (moves.NextHolderOf(slot) == replica || (Replicas > 0 && view.States.Spare.Contains(slot))) return true;
         return (write.IsInstead || view.Keeps(slot, options.Replicas))
             && (view.LinkToOwner(slot) == replica || KeepersOf(view, write).Contains(replica));
@@ -125,6 +179,7 @@ internal sealed class ReplicaCalls(
         var call = new ReplicaCall(options.Name, replica, views, node)
         {
             IsLate = isLate,
+            IsForHolder = writes is [{ IsForHolder: true }, ..],
             Until = Deadline.After(timeout, node.TimeProvider),
         };
         try
@@ -133,7 +188,7 @@ internal sealed class ReplicaCalls(
             {
                 if (isLate) call.Until = Deadline.After(timeout, node.TimeProvider);
                 long sent = call.Sent;
-                List<PeerItem> items = ReadFrom(writes, next);
+                List<PeerItem> items = ReadFrom(writes, next, pace is null ? FullCall : FullCallOfPass);
                 if (items.Count > 0)
                 {
                     await call.AskAsync(items, new(results, next, items.Count), cancellationToken);
@@ -154,10 +209,21 @@ internal sealed class ReplicaCalls(
         }
 
         HandOver(replica, writes, results);
-        Kept.Add(results.Count(result => result is { Status: PeerStatus.Stored }));
-        Skipped.Add(results.Count(result =>
-            result is { Status: PeerStatus.TooLarge or PeerStatus.NoSuchGroup or PeerStatus.Late }));
+        Count(results);
         return results;
+    }
+
+    private void Count(PeerResult?[] results)
+    {
+        (int kept, int skipped) = (0, 0);
+        foreach (ref readonly PeerResult? result in results.AsSpan())
+        {
+            if (result is { Status: PeerStatus.Stored }) kept++;
+            if (result is { Status: PeerStatus.TooLarge or PeerStatus.NoSuchGroup or PeerStatus.Late }) skipped++;
+        }
+
+        Kept.Add(kept);
+        Skipped.Add(skipped);
     }
 
     /// <summary>An owner is back and has what was written in its place: it is the only one to keep it again.</summary>
@@ -166,8 +232,8 @@ internal sealed class ReplicaCalls(
         ClusterView view = views.Current;
         for (int i = 0; i < results.Length; i++)
         {
-            int slot = writes[i].Key.Slot;
-            if (writes[i].IsInstead && !IsMissed(results[i]) && view.LinkToOwner(slot) == owner
+            if (writes[i] is not { IsInstead: true, Key.Slot: var slot }) continue;
+            if (!IsMissed(results[i]) && view.LinkToOwner(slot) == owner
                 && results[i] is not { Flags: ReplicaIntake.SlotAwaited }
                 && !view.Keeps(slot, options.Replicas) && !view.IsBroughtBack(slot))
             {
@@ -177,14 +243,15 @@ internal sealed class ReplicaCalls(
     }
 
     /// <summary>The entries of one call, up to the first long value; none: the next one is long.</summary>
-    private List<PeerItem> ReadFrom(IReadOnlyList<ReplicaWrite> writes, int next)
+    private List<PeerItem> ReadFrom(IReadOnlyList<ReplicaWrite> writes, int next, long full)
     {
         List<PeerItem> items = [];
-        for (long bytes = 0; next < writes.Count && bytes < FullCall; next++)
+        for (long bytes = 0; next < writes.Count && (items.Count == 0 || bytes + writes[next].Bytes < full); next++)
         {
             if (entries.Read(writes[next]) is not { } item) break;
+            if (items.Count == 0) items.Capacity = (int)Math.Min(writes.Count - next, 1 + full / (1 + item.Length));
             items.Add(item);
-            bytes += item.Key.Bytes.Length + item.Value.Length;
+            bytes += item.Key.Bytes.Length + item.Value.Length + ItemBytes;
         }
 
         return items;

@@ -138,6 +138,17 @@ internal sealed class ReplicaEntries(
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
+    /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
+    public bool IsProvisional(in CacheKey key) =>
+        reader.Peek(key, out KeptEntry kept).Version != 0 && kept.IsProvisional;
+
+    /// <summary>Forgets what this node has loaded in place of the owner, if that is what it has of a key.</summary>
+    public void ForgetProvisional(in CacheKey key)
+    {
+        ulong version = reader.Peek(key, out KeptEntry kept).Version;
+        if (kept.IsProvisional) Forget(new ReplicaWrite(key, version));
+    }
+
     // An entry that is dropped or evicted before it is sent goes as a removal. That must remove what is older at the
     // member, and not the same entry, which may have arrived by another way.
     private static PeerItem NothingOf(in ReplicaWrite write) =>
@@ -176,8 +187,8 @@ internal sealed class ReplicaEntries(
     public EntryPrefix PrefixOf(in PeerItem item) => new()
     {
         IsAbsent = item.State!.IsAbsent,
-        RefreshAt = EntryTimes.At(item.State.RefreshIn, time.Now),
-        ExpiresAt = EntryTimes.At(item.TimeToLive, time.Now),
+        RefreshAt = item.State.RefreshIn == 0 ? 0 : EntryTimes.At(item.State.RefreshIn, time.Now),
+        ExpiresAt = item.TimeToLive == 0 ? 0 : EntryTimes.At(item.TimeToLive, time.Now),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Of(item.Tags),
     };
 

@@ -15,12 +15,14 @@ internal sealed class ReplicaIntake(
     ReplicaEntries entries, EntryFloors floors, GroupReplicas replicas, ViewPublisher views)
 {
     // Versions say what is newer, also where members change: with a slot comes the clock of the member that gives it,
-    // and the next holder issues above it. So only two things are refused:
+    // and the next holder issues above it. So only three things are refused:
     //
     //   a slot that this node neither holds nor keeps,     the sender sees another view, or this node has yet to see it
     //   nor stands in for, and that no member that leaves
     //   may bring it
     //   a slot with leftovers of an earlier time           until they are swept: their floor would hide what comes
+    //   a stand-in's write for the holder, if this node    it would end here, and the holder would never have it
+    //   neither holds nor awaits the slot
 
     /// <summary>In the flags of a result: this node does not answer for the slot yet. So a stand-in may have to, and
     /// keeps what it has sent.</summary>
@@ -34,19 +36,19 @@ internal sealed class ReplicaIntake(
     {
         ClusterView view = views.Current;
         int slot = item.Key.Slot;
-        if (!view.Keeps(slot, Math.Max(replicas.Count, ClusterView.MostStandIns)) && !view.IsBroughtBack(slot))
-        {
-            return new PeerResult(PeerStatus.Moved, Owner: view.OwnerOf(slot));
-        }
-
+        if (!Takes(request, view, slot)) return new PeerResult(PeerStatus.Moved, Owner: view.HolderOf(slot));
         if (floors.HasLeftovers(slot)) return new PeerResult(PeerStatus.Busy);
+
+        // A load does not beat a write that it did not see, although its version is higher (R3).
+        if (replicas.HasLoader && !(view.IsMine(slot) && view.IsOwner(slot))) entries.ForgetProvisional(item.Key);
 
         // If this node holds the slot, it has made removals that the sender cannot know.
         PeerItem incoming = view.IsMine(slot) ? item with { Expected = 0 } : item;
         PeerResult result = entries.Take(incoming, request.Header.NotAfter, received, out bool isNews);
-        if (isNews && view.IsMine(slot))
+        if (isNews) PassOn(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
+        if (request.Header.Final && !Takes(request, views.Current, slot))
         {
-            replicas.PassOn(new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
+            return new PeerResult(PeerStatus.Moved, Owner: view.OwnerOf(slot));   // it was given away just now
         }
 
         // What this node wrote in the owner's place is on its way there. An owner that learned of a higher version here
@@ -56,4 +58,24 @@ internal sealed class ReplicaIntake(
         if (isInstead) return new PeerResult(PeerStatus.Busy);
         return view.States[slot] is SlotState.Awaited ? result with { Flags = SlotAwaited } : result;
     }
+
+    // A stand-in's write for a slot that this node awaits goes to the holder too: the slot may never arrive here.
+    private void PassOn(PeerRequest request, ClusterView view, in ReplicaWrite write)
+    {
+        if (view.IsMine(write.Key.Slot))
+        {
+            replicas.PassOn(write);
+        }
+        else if (request.Header.Final && view.Find(view.HolderOf(write.Key.Slot).Name) is { } holder)
+        {
+            replicas.Calls.SendToHolder(holder, write with { IsInstead = true });
+        }
+    }
+
+    // A member that sees this node as a new replica is refused until this node sees that too: the change hides what is
+    // here of the slot, and the member would not bring it again.
+    private bool Takes(PeerRequest request, ClusterView view, int slot) => request.Header.Final
+        ? view.States[slot] is SlotState.Held or SlotState.Awaited
+        : view.Keeps(slot, replicas.Count) || view.IsBroughtBack(slot) || view.IsNext(slot)
+            || (request.Header.Ring == view.Ring && view.Keeps(slot, ClusterView.MostStandIns));
 }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Handoff;
@@ -13,15 +14,15 @@ namespace Pinyon.Replicas;
 /// <param name="node">This node.</param>
 internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCalls calls, NodeContext node) : ISlotSource
 {
-    // Keys are collected for each member and sent in calls of some hundred, each with what the entry is at that moment.
+    // Keys are collected for each member and sent in calls that fit a lane, each with what the entry is at that moment.
     // One call is under way to each member, while the next keys are collected: with four, the p99 of clients doubled.
-    // Only a node that leaves sends four, because it loses what it has not brought in time.
+    // Only a node that leaves sends more, because it loses what it has not brought in time.
     //
     // The keys that are read most go first: if time runs out, they are there.
 
     private const int KeysPerStep = 4_096;
     private const int KeysPerCall = 512;
-    private const int CallsWhileLeaving = 4;
+    private const int CallsWhileLeaving = 8;
     private const int MostHottest = 4_096;
 
     /// <summary>How often a member is asked again that has no room, or has yet to see the change.</summary>
@@ -33,12 +34,14 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     public int Replicas => calls.Replicas;
 
-    public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 };
+    public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 } && floors is { Group: 0, Tags: 0 };
 
     public void DropUpTo(SlotSet slots, ulong version) => floors.RaiseSlots(slots, version);
 
     public SlotSet ForgottenSince(SlotSet slots, ulong version) =>
         slots.Where(slot => store.FloorAt(slot % store.Floors) >= version);
+
+    public void Owe(MemberLink owner, SlotSet slots) => owner.Missed.Owe(calls, slots, since: 1);
 
     public long CountOf(SlotSet slots)
     {
@@ -58,13 +61,15 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         ulong position = 0;
         do
         {
+            await Task.Yield();   // not on the thread of a lane, where replies to clients would wait
             position = store.Scan(position, KeysPerStep, node.Time.Now, ref found, ref found);
             foreach (SlotMove move in moves.All)
             {
                 List<ReplicaWrite> writes = found.Writes[move.To];
                 if (writes.Count < KeysPerCall && position != 0) continue;
-                foreach (ReplicaWrite[] part in writes.Chunk(KeysPerCall))
+                for (int first = 0; first < writes.Count; first += KeysPerCall)
                 {
+                    ReplicaWrite[] part = PartOf(writes, first);
                     if (underWay[move.To].Count == mostCalls) await underWay[move.To].Dequeue();
                     underWay[move.To].Enqueue(BringAsync(move, part, moves));
                 }
@@ -76,6 +81,9 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         await Task.WhenAll(underWay.Values.SelectMany(static calls => calls));
     }
+
+    private static ReplicaWrite[] PartOf(List<ReplicaWrite> writes, int first) =>
+        CollectionsMarshal.AsSpan(writes).Slice(first, Math.Min(KeysPerCall, writes.Count - first)).ToArray();
 
     private void FindHottest(Found found)
     {
@@ -89,6 +97,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     private async Task BringAsync(SlotMove move, ReplicaWrite[] all, SlotMoves moves)
     {
+        await Task.Yield();   // so that it is read and sent while the next keys are collected
         IReadOnlyList<ReplicaWrite> writes = move.IsInstead ? OwedTo(move.To, all) : all;
         for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
@@ -106,11 +115,14 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         move.To.Missed.Add(calls, writes);
     }
 
-    // Older entries are a replica's, and the owner may have removed them since.
+    // Older entries are a replica's, and the owner may have removed them since. A load must not beat its writes (R3).
     private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
     {
         ulong since = owner.Missed.OwedSince(calls);
-        return [.. all.Where(write => write.Version >= since).Select(write => write with { IsInstead = true })];
+        SlotSet forHolder = owner.Missed.ForHolder.Slots;
+        return [.. all
+            .Where(write => write.Version >= since && !calls.IsProvisional(write.Key))
+            .Select(write => write with { IsInstead = true, IsForHolder = forHolder.Contains(write.Key.Slot) })];
     }
 
     /// <summary>Wants no entry, and counts them.</summary>

@@ -6,6 +6,9 @@ namespace Pinyon.Routing;
 /// <summary>Immutable: a set of slots, one bit for each.</summary>
 internal sealed class SlotSet
 {
+    /// <summary>The length of <see cref="ToBytes"/>.</summary>
+    public const int Bytes = KeySlot.Count / 8;
+
     private const int Words = KeySlot.Count / 64;
 
     private readonly ulong[] _bits;
@@ -59,7 +62,7 @@ internal sealed class SlotSet
     }
 
     /// <summary>Reads what <see cref="ToBytes"/> made; anything else is an empty set.</summary>
-    public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == Words * sizeof(ulong)
+    public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == Bytes
         ? new SlotSet(MemoryMarshal.Cast<byte, ulong>(bytes).ToArray())
         : Empty;
 

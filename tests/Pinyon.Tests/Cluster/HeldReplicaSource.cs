@@ -24,6 +24,10 @@ internal sealed class HeldReplicaSource : IReplicaSource
     public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         Task.FromResult<IReadOnlyList<ReplicaWrite>>([]);
 
+    public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+    {
+    }
+
     public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
 
     /// <summary>Lets the last call end.</summary>

@@ -127,6 +127,10 @@ public sealed class ReplicaBacklogTests
             return Task.FromResult(Sent.Count <= refusals ? writes : []);
         }
 
+        public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+        {
+        }
+
         public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
         {
         }

@@ -137,6 +137,10 @@ public sealed class ReplicaQueueTests
         public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
             MemberLink replica, IReadOnlyList<ReplicaWrite> writes) => Task.FromResult(writes);
 
+        public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+        {
+        }
+
         public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
     }
 }

@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Membership;
+using Pinyon.Peers;
 
 namespace Pinyon.Groups.Calls;
 
@@ -18,8 +19,11 @@ internal readonly record struct OwnerTarget(
     public OwnerTarget AsFinal() => this with { Final = Rank == 0 && Link is not { State: LinkState.Down } };
 
     /// <summary>The same as a stand-in, if the member that has named it says that it is one.</summary>
-    public OwnerTarget InPlace(uint rank) =>
-        rank is > 0 and <= ClusterView.MostStandIns ? this with { Final = false, Rank = (int)rank } : this;
+    /// <param name="flags">Of the answer that has named it.</param>
+    public OwnerTarget InPlace(uint flags) =>
+        (flags & ~PeerResult.FinalStandIn) is > 0 and <= ClusterView.MostStandIns and var rank
+            ? this with { Final = flags != rank, Rank = (int)rank }
+            : this;
 
     public bool IsHere => Link is null && Stranger is null;
 }

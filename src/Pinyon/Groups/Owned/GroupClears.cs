@@ -37,6 +37,11 @@ internal sealed class GroupClears(
     /// in place of the next holder, and may not be there yet (R6).</summary>
     private readonly List<(SlotSet Slots, ulong Version)> _given = [];
 
+    private readonly Lock _hiding = new();
+
+    /// <summary>What is to be hidden when no write for a holder waits in these slots any more.</summary>
+    private (SlotSet Slots, ulong Version) _spared = (SlotSet.Empty, 0);
+
     /// <summary>The loads under way at callers.</summary>
     public required LoadRights Rights { get; init; }
 
@@ -104,7 +109,8 @@ internal sealed class GroupClears(
         SlotSet kept = after.Kept(replicas);
         SlotSet needed = after.Mine | (SpareOf(before) & kept)
             .Where(slot => before.Follows(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
-        Drop(((before.States.In(SlotState.Given) & after.States.In(SlotState.Awaited)) - before.Replicated(replicas))
+        SlotSet returning = before.States.In(SlotState.Given) & after.States.In(SlotState.Awaited);
+        Drop(before, (returning - before.Replicated(replicas))
             | before.NotBroughtBack(kept - before.Kept(replicas) - after.Owned - needed)
             | (SpareOf(before) - SpareOf(after) - needed));
         Detach((after.Owned - before.Owned - before.Mine)
@@ -119,7 +125,7 @@ internal sealed class GroupClears(
         if (!given.IsEmpty) _given.Add((given, now));
         Forget(after.Replicated(replicas));   // what is above that version there is a replica's, and goes with the rest
         Detach(before.Mine - after.Mine);
-        Drop(before.Kept(replicas) - after.Kept(replicas) - SpareOf(after));
+        Drop(before, before.Kept(replicas) - after.Kept(replicas) - SpareOf(after));
     }
 
     private SlotSet SpareOf(ClusterView view) =>
@@ -132,23 +138,55 @@ internal sealed class GroupClears(
         // One that leaves has brought what it had; and one may be down again before it had all that was written here.
         if (link.IsLeaving || !link.Missed.IsSettled) return;
         SlotSet slots = view.OwnedBy(link) - view.Kept(replicas) - SpareOf(view);
-        if (!slots.IsEmpty) floors.RaiseSlots(slots, HybridClock.Subtract(node.Clock.Now, LinkPing.SettlingTime));
+        Hide(view, slots, HybridClock.Subtract(node.Clock.Now, LinkPing.SettlingTime));
     }
 
-    private void Drop(SlotSet slots)
+    private void Drop(ClusterView view, SlotSet slots)
     {
         if (slots.IsEmpty) return;
         ulong now = node.Clock.Next();
         SlotSet others = slots;
         foreach ((SlotSet given, ulong version) in _given)
         {
-            floors.RaiseSlots(slots & given, version);
+            Hide(view, slots & given, version);
             others -= given;
         }
 
-        floors.RaiseSlots(others, now);
+        Hide(view, others, now);
         Forget(slots);
         Detach(slots);
+    }
+
+    // What this node has written in place of an owner stays until that one has it: the backlog has only its key.
+    private void Hide(ClusterView view, SlotSet slots, ulong version)
+    {
+        if (slots.IsEmpty) return;
+        var waiting = view.Links.Select(static link => link.Missed.ForHolder).OrderBy(static each => each.Since);
+        lock (_hiding)
+        {
+            foreach ((SlotSet owed, ulong since) in waiting.Where(each => each.Since <= version))
+            {
+                floors.RaiseSlots(slots & owed, since - 1);
+                _spared = (_spared.Slots | (slots & owed), Math.Max(_spared.Version, version));
+                slots -= owed;
+            }
+
+            floors.RaiseSlots(slots, version);
+        }
+    }
+
+    /// <summary>Hides what had to stay for a backlog that is settled now.</summary>
+    public void Tick(ViewPublisher views)
+    {
+        lock (_hiding)
+        {
+            if (_spared.Slots.IsEmpty || views.IsChanging) return;
+            ClusterView view = views.Current;
+            SlotSet owed = view.Links.Aggregate(SlotSet.Empty, static (all, link) => all | link.Missed.ForHolder.Slots);
+            SlotSet left = view.NotBroughtBack(_spared.Slots - view.Kept(replicas) - SpareOf(view));
+            floors.RaiseSlots(left - owed, _spared.Version);
+            _spared.Slots = left & owed;
+        }
     }
 
     private void Forget(SlotSet slots)

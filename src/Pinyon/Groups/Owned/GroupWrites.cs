@@ -46,7 +46,7 @@ internal sealed class GroupWrites(
         PeerRequest request, ReceivedValue? received, CancellationToken cancellationToken)
     {
         // 1. Mine? Each item passes the gate of its slot, or is moved.
-        if (request.Header.StandIn > 0) await StandIn.AskBeforeAsync(views.Current, request);
+        if (request.Header is { StandIn: > 0, Final: false }) await StandIn.AskBeforeAsync(views.Current, request);
         var results = new PeerResult[request.Items.Count];
         int[] epochs = Enter(request, results, out bool isAnyMine);
         if (!isAnyMine) return results;
@@ -95,7 +95,8 @@ internal sealed class GroupWrites(
             epochs[i] = views.Gate.Enter(slot);
             ClusterView view = views.Current;   // not before the gate
             bool isMoved = view.IsMoved(slot, request.Header, out results[i]);
-            if (!isMoved && !StandIn.IsRefused(view, request, i, out results[i]))
+            if (!isMoved && !StandIn.IsRefused(view, request, i, out results[i])
+                && !(node.IsLeaving && StandIn.IsPassedOn(view, request, slot, out results[i])))
             {
                 isAnyMine = true;
                 continue;

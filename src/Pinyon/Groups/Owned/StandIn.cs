@@ -17,6 +17,9 @@ internal static class StandIn
     //
     // A condition or an update needs the entry, which a stand-in may not have, or not in its last state. That is
     // refused in any case.
+    //
+    // What a stand-in that leaves has written would end with it. So it names the next one, if there is one, and the
+    // request to that one is final: the members before are known to be down.
 
     /// <summary>Finds out which of the members before this node are down, if that is not known.</summary>
     public static async ValueTask AskBeforeAsync(ClusterView view, PeerRequest request)
@@ -48,5 +51,27 @@ internal static class StandIn
                 || view.LinksBefore(slot).Any(link => link.State is not LinkState.Down));
         refused = isRefused ? new PeerResult(PeerStatus.Refused) : default;
         return isRefused;
+    }
+
+    /// <summary>Whether a write that this node could accept goes to the next stand-in, because this node leaves.
+    /// </summary>
+    /// <param name="view">The view by which this node answers.</param>
+    /// <param name="request">The write.</param>
+    /// <param name="slot">The slot of one of its items.</param>
+    /// <param name="moved">The answer, if it does.</param>
+    public static bool IsPassedOn(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
+    {
+        moved = default;
+        int own = request.Header.StandIn;
+        if (own == 0 || request.Operation is PeerOperation.Deliver || view.IsMine(slot)) return false;
+        for (int rank = own + 1; rank <= ClusterView.MostStandIns && rank < view.Members.Length; rank++)
+        {
+            if (view.LinkAt(slot, rank) is not { CanTake: true } next) continue;
+            _ = next.AnswersAsync();   // so that it is not named again if it is lost too
+            moved = new PeerResult(PeerStatus.Moved, Flags: (uint)rank | PeerResult.FinalStandIn, Owner: next.Member);
+            return true;
+        }
+
+        return false;
     }
 }

@@ -1,0 +1,293 @@
+using Pinyon.Membership;
+using Pinyon.Peers;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Groups;
+using Pinyon.Tests.Loading;
+
+namespace Pinyon.Tests.Handoff;
+
+/// <summary>Members leave, restart or go off the list while another one is lost, and no write is lost (P5).</summary>
+public sealed class ChangeDuringLossTests
+{
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void StandIn_ThatHasLeft_SendsWritesToTheNextOne(bool isOwnerLostFirst) =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = KeyOf("abcd");
+            if (isOwnerLostFirst) cluster.SetLinks("a", "bcd", InProcessLink.Silent);
+            await cluster['b'].LeaveAsync();
+            cluster.SetLinks("a", "bcd", InProcessLink.Silent);
+            await cluster.PassAsync(10_000);
+
+            await cluster.SetAsync('d', key, "instead");
+            await cluster.StopAsync('b');
+            cluster.SetLinks("a", "cd", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("instead");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_ForAnOwnerThatHasLeft_GoesToTheHolder() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = await WriteInPlaceAsync(cluster);
+            await cluster['a'].LeaveAsync();
+
+            cluster.SetLinks("b", "ac", InProcessLink.Up);
+            await cluster.PassAsync(5_000);
+            await cluster.StopAsync('a');
+            cluster.Start("a", "abc");
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("instead");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_ForAnOwnerThatGoesOffTheList_GoesToTheNextOwner() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            // The write waits, although `c` reaches both members before it again.
+            CacheKey key = KeyOf("abc");
+            await CutOffAsync(cluster, 'c', "ab");
+            await cluster.SetAsync('c', key, "instead");
+            var release = new TaskCompletionSource();
+            cluster.Transport.BeforeDelivery = (to, request) =>
+                to.Name == "a" && request.Operation is PeerOperation.Replicate ? new(release.Task) : default;
+            cluster.SetLinks("c", "ab", InProcessLink.Up);
+            await cluster.PassAsync(2_000);
+
+            await cluster.ChangeAsync("bc");
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('b', key)).ShouldBe("instead");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_OutlastsItsSpareReplica() =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "old");
+            cluster.SetLinks("c", "ab", InProcessLink.Silent);
+            cluster.Start("b", "abc");
+            await cluster.ChangeAsync("abc");
+            await CutOffAsync(cluster, 'c', "ab");
+            await cluster.SetAsync('c', key, "instead");
+            cluster['c'].View.States.Spare.Contains(key.Slot).ShouldBeTrue();
+
+            cluster.SetLinks("c", "b", InProcessLink.Up);
+            await cluster.PassAsync(5_000);
+            cluster['c'].View.States.Spare.Contains(key.Slot).ShouldBeFalse();
+            cluster.KeptAt('c', key).ShouldBe("instead");
+            cluster.SetLinks("c", "a", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("instead");
+        });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Load_OfAStandIn_YieldsToTheValueOfAnOwnerThatLeaves(int replicas) =>
+        ChangingCluster.Run("abc", Loading(replicas), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            cluster.Transport.BeforeDelivery = (_, request) => request.Operation is PeerOperation.Replicate
+                ? throw new PeerException(PeerFailure.Busy, "The replica misses it.")
+                : default;
+            await cluster.SetAsync('a', key, "set");
+            await CutOffAsync(cluster, 'b', "a");
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(10);
+            ChangingCluster.TextOf(await cluster.On('b').GetAsync(key)).ShouldBe("loaded");
+
+            cluster.SetLinks("b", "a", InProcessLink.Up);
+            await cluster['a'].PingAsync("b");
+            await cluster['a'].LeaveAsync();
+
+            (await cluster.GetAsync('b', key)).ShouldBe("set");
+        });
+
+    [Fact]
+    public void Load_OfAStandIn_AfterItsOwnRemoval_DoesNotYield() =>
+        ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "removed");
+            await CutOffAsync(cluster, 'b', "a");
+            await cluster.On('b').RemoveAsync(key);
+            await cluster.On('b').GetAsync(key);
+
+            cluster.SetLinks("b", "a", InProcessLink.Up);
+            await cluster['a'].LeaveAsync();
+
+            (await cluster.GetAsync('b', key)).ShouldBe("loaded");
+        });
+
+    [Fact]
+    public void Replica_ThatHasMissedALeave_DoesNotAnswerBesideTheHolder() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "old");
+            await CutOffAsync(cluster, 'b', "ac");
+            await cluster['a'].LeaveAsync();
+            await cluster.StopAsync('a');
+            await cluster.SetAsync('c', key, "new");
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
+
+            cluster.Start("a", "abc");
+            cluster.SetLinks("b", "a", InProcessLink.Up);
+
+            for (int i = 0; i < 200; i++)
+            {
+                cluster['b'].View.IsMine(key.Slot).ShouldBeFalse();
+                await cluster.PassAsync(1);
+            }
+
+            (await cluster.GetAsync('a', key)).ShouldBe("new");
+        });
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("ac")]
+    public void Replica_ThatIsCutOffWhileItsOwnerRestarts_BringsItsEntriesLater(string from) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "kept");
+            cluster.SetLinks("b", from, InProcessLink.Silent);
+            await cluster.StopAsync('a');
+            await cluster.PassAsync(100);
+            cluster.Start("a", "abc");
+            await cluster.PassAsync(20_000);
+
+            cluster.SetLinks("b", from, InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Member_ThatMissedARestart_TakesNoSlotsOfAThirdOne() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('b', KeyOf("bac"), "any");
+            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.StopAsync('a');
+            cluster.Start("a", "abc");
+            await cluster.PassAsync(10_000);
+
+            cluster.SetLinks("b", "a", InProcessLink.Up);
+            await cluster.PassAsync(5_000);
+
+            cluster.ShouldBeSettled("abc");
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Replica_ThatWasCutOffForLong_BringsNoRemovedKeyBackAfterALeave(bool missesTheStart) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "removed");
+            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.On('a').RemoveAsync(key);
+            await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
+            await cluster['a'].LeaveAsync();
+            await cluster.StopAsync('a');
+
+            cluster.Start("a", "abc");
+            if (missesTheStart) await cluster.PassAsync(10_000);
+            cluster.SetLinks("b", "ac", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBeNull();
+        });
+
+    [Fact]
+    public void Replica_ThatLeaves_AnswersReadsInPlaceOfTheOwner() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "kept");
+            await cluster['b'].LeaveAsync();
+
+            await cluster.StopAsync('a');
+
+            (await cluster.GetAsync('c', key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Replica_ThatLearnsOfItsRoleAfterTheOwner_KeepsWhatItIsBrought() =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abcd");
+            await cluster.SetAsync('a', key, "kept");
+            await cluster.StopAsync('b');
+
+            cluster.SetAt('a', "acd");
+            await cluster.PassAsync(500);
+            await cluster.ChangeAsync("acd");
+            await cluster.PassAsync(10_000);
+
+            cluster.KeptAt('c', key).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Leave_AfterAClearThatASilentMemberHasMissed_WaitsForIt() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = KeyOf("ba");
+            await cluster.SetAsync('b', key, "cleared");
+            await CutOffAsync(cluster, 'a', "b");
+            Task clear = cluster.On('a').ClearAsync(CancellationToken.None).AsTask();
+            await Assert.ThrowsAsync<CacheException>(() => clear);
+
+            Task leave = cluster['a'].LeaveAsync();
+            await cluster.PassAsync(5_000);
+            leave.IsCompleted.ShouldBeFalse();
+            cluster.SetLinks("a", "b", InProcessLink.Up);
+            await leave;
+
+            (await cluster.GetAsync('b', key)).ShouldBeNull();
+        });
+
+    /// <summary>A key whose slot has these members, in this order.</summary>
+    private static CacheKey KeyOf(string order)
+    {
+        var table = new SlotTable(new MembershipSnapshot(order.Select(name => TestCluster.MemberNamed($"{name}"))));
+        return Enumerable.Range(0, 100_000).Select(i => new CacheKey($"key-{i}")).First(key => OrderOf(key) == order);
+
+        string OrderOf(CacheKey key) =>
+            string.Concat(order.Select((_, rank) => table.Members.Members[table.MemberAt(key.Slot, rank)].Name));
+    }
+
+    private static GroupOptions Loading(int replicas) => ChangingCluster.Group(replicas) with
+    {
+        Loader = new ScriptedLoader().LoadAsync,
+        LoadScheduler = new ImmediateScheduler(),
+    };
+
+    /// <summary>Cuts a node off from others, and waits until all of them know it.</summary>
+    private static async Task CutOffAsync(ChangingCluster cluster, char node, string others)
+    {
+        cluster.SetLinks($"{node}", others, InProcessLink.Silent);
+        await Task.WhenAll(others.SelectMany(other =>
+            new[] { cluster[node].PingAsync($"{other}"), cluster[other].PingAsync($"{node}") }));
+    }
+
+    private static async Task<CacheKey> WriteInPlaceAsync(ChangingCluster cluster)
+    {
+        CacheKey key = KeyOf("abc");
+        await cluster.SetAsync('a', key, "old");
+        await CutOffAsync(cluster, 'b', "ac");
+        await cluster.SetAsync('b', key, "instead");
+        return key;
+    }
+}
