@@ -5,12 +5,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly HTTP_BASE=20527 PEER_BASE=18946
 readonly KEYS=${KEYS:-1000000} VALUE_SIZE=${VALUE_SIZE:-100} RATE=${RATE:-1000} MEMORY=${MEMORY:-600MB}
+readonly WARMUP=2 WINDOW=${WINDOW:-4}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 case "${1-}" in
     "") ;;
     *)
         echo "usage: [KEYS=$KEYS] [VALUE_SIZE=$VALUE_SIZE] [RATE=$RATE] [MEMORY=$MEMORY] bench/handoff.sh" >&2
+        echo "reads are measured for WINDOW=$WINDOW seconds: before, from the join on, and from the leave on" >&2
         echo "NATIVE=1 measures the executable that './build.sh native' makes" >&2
         exit 2
         ;;
@@ -50,26 +52,33 @@ statistic() {   # number of the node, name
 }
 milliseconds() { echo $(($(date +%s%N) / 1000000)); }
 
+join() {
+    start 3
+    until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.2; done
+}
+leave() {
+    kill -TERM "${pids[3]}"
+    wait "${pids[3]}" || true
+}
+while_reading() {   # what to do when the reads begin to count
+    local gets running began took
+    gets=$(statistic 1 gets)
+    load "$1" "$WINDOW" --reads 1 --rate "$RATE" --warmup "$WARMUP" &
+    running=$!
+
+    # Each run writes all keys first, and then reads.
+    while [[ $(statistic 1 gets) == "$gets" ]]; do sleep 0.1; done
+    sleep "$WARMUP"
+    began=$(milliseconds)
+    "$1"
+    took=$(($(milliseconds) - began))
+    wait "$running"
+    echo "the $1 took $took ms"
+}
+
 start 1
 start 2
-load before 8 --reads 1 --rate "$RATE"
-
-# Each run writes all keys first, and then reads.
-gets=$(statistic 1 gets)
-load joining-and-leaving "${SECONDS_OF_READS:-30}" --reads 1 --rate "$RATE" --warmup 0 &
-running=$!
-while [[ $(statistic 1 gets) == "$gets" ]]; do sleep 0.1; done
-
-began=$(milliseconds)
-start 3
-echo "node3 was ready after $(($(milliseconds) - began)) ms"
-until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.05; done
-echo "node3 had all of its slots after $(($(milliseconds) - began)) ms"
-
-sleep 5
-began=$(milliseconds)
-kill -TERM "${pids[3]}"
-wait "${pids[3]}" || true
-echo "node3 had left after $(($(milliseconds) - began)) ms"
-wait "$running"
+load before "$WINDOW" --reads 1 --rate "$RATE" --warmup "$WARMUP"
+while_reading join
+while_reading leave
 grep -h 'slots' "$scratch"/node[123]

@@ -69,6 +69,39 @@ public sealed class HandoffTests(ITestOutputHelper output)
         await ShouldHaveAsync(cluster, [.. load.Kept], nodes: 2);
     }
 
+    [Fact]
+    public async Task Node_ThatJoinsAndLeavesWhileKeysAreRead_CausesNoLoad()
+    {
+        await using var origin = new Origin();
+        origin.Answer();
+        await using var cluster = LocalCluster.WithFreePorts(3);
+        string[] options =
+            ["--join", $"127.0.0.1:{cluster.Nodes[0].PeerPort}", "--groups", $"users={origin.Address}{{key}}"];
+        ServerNode[] first = [cluster.Nodes[0], cluster.Nodes[1]];
+        foreach (ServerNode node in first) await node.StartAsync(options);
+        await cluster.SeesAsync(first[0], 2);
+        await cluster.SettledAsync(first);
+        string[] keys = [.. Enumerable.Range(0, 500).Select(i => $"key-{i}")];
+        List<string> paths = [.. keys.Select(key => $"_geecache/users/{key}")];
+        await ShouldHaveAsync(cluster, paths, nodes: 2);
+
+        Task changes = JoinAndLeaveAsync();
+        do await ShouldHaveAsync(cluster, paths, nodes: 2);
+        while (!changes.IsCompleted);
+        await changes;
+
+        keys.Where(key => origin.CountOf($"/{key}") != 1).ShouldBeEmpty();
+
+        async Task JoinAndLeaveAsync()
+        {
+            await cluster.Nodes[2].StartAsync(options);
+            await cluster.SeesAsync(first[0], 3);
+            await cluster.SettledAsync();
+            Signals.SendTerminate(cluster.Nodes[2].Process.Id);
+            await Task.WhenAll(first.Select(node => cluster.SeesAsync(node, 2)));
+        }
+    }
+
     private static Task StartAsync(LocalCluster cluster, ServerNode node, bool gossips) => gossips
         ? node.StartAsync("--join", string.Join(',', cluster.Nodes.Select(each => $"127.0.0.1:{each.PeerPort}")),
             "--memory", "64MB")

@@ -23,6 +23,14 @@ internal static class Faults
         _ => BreakConnectionsAsync(world),
     };
 
+    /// <summary>One of those after which a member may be taken for lost.</summary>
+    public static Task LoseAMemberAsync(World world) => world.Random.Next(4) switch
+    {
+        0 or 1 => FreezeANodeAsync(world),
+        2 => CutALinkAsync(world),
+        _ => SplitAsync(world, world.LongestFault),
+    };
+
     /// <summary>Sets a node's wall clock forward or back, which changes nothing.</summary>
     public static async Task SetAClockAsync(World world)
     {

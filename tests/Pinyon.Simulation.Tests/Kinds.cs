@@ -130,6 +130,26 @@ internal static class Kinds
             Consistency = Consistency.LossyRegister,
         };
 
+    /// <summary>Each change of members meets a fault that loses one. With many keys and few writes, a write that was
+    /// lost is read before the next one replaces it.</summary>
+    public static Scenario Storm(Scenario scenario) => scenario with
+    {
+        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]],
+        RestartShare = 0.5,
+        Keys = 12,
+        Clients = 4,
+        Operations = 22,
+        LongestPause = TimeSpan.FromMilliseconds(700),
+        LongShare = 0,
+
+        // A node that starts, and reaches no member, has only its wall clock for versions (handoff.md).
+        ClockError = scenario.ClockError / 100,
+
+        // A load that is not kept, because its slot has moved, still answers its callers. A stand-in's earlier load may
+        // be found after it. That is no register, but it must never be stale.
+        Consistency = scenario.Origin is null ? scenario.Consistency : Consistency.LossyNeverStale,
+    };
+
     /// <summary>One fault alone, in a fast network.</summary>
     private static Scenario GossipingWith(Scenario scenario, int replicas, Fault fault) =>
         Group(Gossiping(scenario), hotReads: 100, replicas) with

@@ -6,8 +6,6 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Lets the members of a world come and go. Each change ends when every slot is where it belongs.</summary>
 internal sealed class MemberChanges(World world, HistoryRecorder history)
 {
-    private const double RestartShare = 0.25;
-
     /// <summary>Names that members can have; one that was given up comes again later.</summary>
     private const int Names = 7;
 
@@ -44,7 +42,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         Moment start = history.Now();
         int losses = world.Events.Losses;
         _watch.IsChanging = true;
-        _listed = _random.NextDouble() < RestartShare ? await WithOneRestartedAsync() : WithOneLessOrMore();
+        bool restarts = _random.NextDouble() < world.Scenario.RestartShare;
+        _listed = restarts ? await WithOneRestartedAsync() : WithOneLessOrMore();
         var after = new MembershipSnapshot(_listed);
         world.Events.AddFault($"the members become {string.Join(", ", _listed.Select(member => member.Name))}");
         bool[] wereLost = await Task.WhenAll(world.Nodes.Select(node => TellAsync(node, after)));

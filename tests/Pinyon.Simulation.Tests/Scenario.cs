@@ -48,6 +48,9 @@ internal sealed record Scenario(string Name)
     /// <summary>A node is frozen, or a link cut, for this at the longest.</summary>
     public TimeSpan LongestFault { get; init; } = TimeSpan.FromSeconds(4);
 
+    /// <summary>The share of restarts among the changes of a list, 0 to 1.</summary>
+    public double RestartShare { get; init; } = 0.25;
+
     /// <summary>Whether members find each other by gossip, instead of lists that all get.</summary>
     public bool Gossips { get; init; }
 

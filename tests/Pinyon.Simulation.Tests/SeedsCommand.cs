@@ -11,7 +11,8 @@ internal static class SeedsCommand
         Runs a world for each of COUNT seeds (1,000), from SEED (1) on; with a NAME,
         those seeds alone whose world has it in its name. A seed that fails is
         printed with what it takes to understand it. Exit code 0 if none did.
-        From seed 1000000 on, clients use HybridCache.
+        From seed 1000000 on, clients use HybridCache. From 2000000 on, every change
+        of members meets another fault.
         PINYON_TRACE=KEY prints all calls between members, with what they say of KEY.
         """;
 

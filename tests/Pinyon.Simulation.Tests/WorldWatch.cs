@@ -115,7 +115,7 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         || _isAnyShared;
 
     /// <summary>Whether a replica has missed a write, of any key, and does not have it yet.</summary>
-    public bool IsAnyBehind() => IsAnyLink(static (link, _) => !link.Missed.IsEmpty);
+    public bool IsAnyBehind() => IsAnyLink(static (link, _) => !link.Missed.IsSettled);
 
     public override string ToString() => string.Join("; ", _slots.Select(slot =>
         $"slot {slot}: " + string.Join(", ", _views.OfType<ClusterView>().Select(view =>

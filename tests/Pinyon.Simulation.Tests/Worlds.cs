@@ -11,6 +11,9 @@ internal static class Worlds
     /// <summary>From this seed on, clients use HybridCache.</summary>
     public const int FirstHybrid = 1_000_000;
 
+    /// <summary>From this seed on, members change while others are lost, in every spell.</summary>
+    public const int FirstStorm = 2_000_000;
+
     private const int Spells = 6;
 
     private static readonly Origin Origin = new()
@@ -61,13 +64,22 @@ internal static class Worlds
         ("hybrid with both", static basis => Kinds.Hybrid(Kinds.ChangingWithCopies(basis, 1, 1), Factories)),
     ];
 
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] Storms =
+    [
+        ("storm", static basis => Kinds.Storm(Kinds.Changing(basis, 1, replicas: 0))),
+        ("storm with replicas", static basis => Kinds.Storm(Kinds.Changing(basis, 1, replicas: 1))),
+        ("storm with loaders", static basis => Kinds.Storm(Kinds.ChangingWithLoaders(basis, 1, replicas: 0))),
+        ("storm with both", static basis => Kinds.Storm(Kinds.ChangingWithLoaders(basis, 1, replicas: 1))),
+        ("storm with gossip", static basis => Kinds.Storm(Kinds.Gossiping(basis))),
+    ];
+
     /// <summary>The names of the kinds.</summary>
-    public static IEnumerable<string> Names => All.Concat(Hybrid).Select(kind => kind.Name);
+    public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
     public static Scenario Of(int seed)
     {
         // Odd seeds have lanes, even ones single messages (Simulation): each kind gets both.
-        var kinds = seed < FirstHybrid ? All : Hybrid;
+        var kinds = seed < FirstHybrid ? All : seed < FirstStorm ? Hybrid : Storms;
         (string name, Func<Scenario, Scenario> make) = kinds[seed / 2 % kinds.Length];
         var random = new Random(seed);
         var basis = new Scenario(name)

@@ -6,11 +6,14 @@ namespace Pinyon.Simulation.Tests;
 public sealed class WorldsTests(ITestOutputHelper output)
 {
     private const int Usual = 1000;
+    private const int Storms = 100;
 
     [Fact]
     public void Worlds_OfManySeeds_KeepTheirPromises()
     {
-        int[] seeds = Seeds.Given is { } given ? [.. given] : [.. Enumerable.Range(1, Usual)];
+        int[] seeds = Seeds.Given is { } given
+            ? [.. given]
+            : [.. Enumerable.Range(1, Usual), .. Enumerable.Range(Worlds.FirstStorm, Storms)];
         var run = new SeedRun(seeds, seeds.Length);
 
         run.Start(Environment.ProcessorCount);
