@@ -5,7 +5,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly HTTP_BASE=20527 PEER_BASE=18946
 readonly KEYS=${KEYS:-1000000} VALUE_SIZE=${VALUE_SIZE:-100} RATE=${RATE:-1000} MEMORY=${MEMORY:-600MB}
-readonly WARMUP=2 WINDOW=${WINDOW:-4}
+readonly WARMUP=2 WINDOW=${WINDOW:-${SECONDS_OF_READS:-4}}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 case "${1-}" in
@@ -74,6 +74,7 @@ while_reading() {   # what to do when the reads begin to count
     took=$(($(milliseconds) - began))
     wait "$running"
     echo "the $1 took $took ms"
+    ((took <= WINDOW * 1000)) || echo "that is longer than WINDOW: the latencies cover only its start"
 }
 
 start 1

@@ -134,7 +134,7 @@ internal static class Kinds
     /// lost is read before the next one replaces it.</summary>
     public static Scenario Storm(Scenario scenario) => scenario with
     {
-        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]],
+        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]],   // the last one is the change of members
         RestartShare = 0.5,
         Keys = 12,
         Clients = 4,

@@ -55,6 +55,7 @@ internal static class RequestItems
         None = 0,
         Removed = 1,
         Absent = 2,
+        Provisional = 4,
     }
 
     /// <summary>Bytes of an item, without its value.</summary>
@@ -178,7 +179,8 @@ internal static class RequestItems
     private static void Write(PeerState state, ref MessageWriter message)
     {
         Marks marks = (state.IsRemoved ? Marks.Removed : Marks.None)
-            | (state.IsAbsent ? Marks.Absent : Marks.None);
+            | (state.IsAbsent ? Marks.Absent : Marks.None)
+            | (state.IsProvisional ? Marks.Provisional : Marks.None);
         message.Write(state.Version);
         message.Write((byte)marks);
         message.Write(state.RefreshIn);
@@ -246,6 +248,7 @@ internal static class RequestItems
         {
             IsRemoved = marks.HasFlag(Marks.Removed),
             IsAbsent = marks.HasFlag(Marks.Absent),
+            IsProvisional = marks.HasFlag(Marks.Provisional),
             RefreshIn = message.ReadInt64(),
             Grace = message.ReadInt64(),
         };

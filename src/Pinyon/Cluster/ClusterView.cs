@@ -72,6 +72,9 @@ internal sealed class ClusterView
     /// <summary>Whether this node answers for a slot, and has all of it.</summary>
     public bool IsMine(int slot) => States.IsHeld(slot);
 
+    /// <summary>Whether what this node answers for a slot may lack what its owner has.</summary>
+    public bool IsInPlaceOfOwner(int slot) => !IsMine(slot) || LinkToOwner(slot) is { State: LinkState.Down };
+
     /// <summary>Is it mine? The question that every request for an owner has to pass here (R1).</summary>
     /// <param name="slot">The slot.</param>
     /// <param name="header">Says whether it is answered whatever this node believes, or in place of the owner.</param>
@@ -79,7 +82,7 @@ internal sealed class ClusterView
     public bool IsMoved(int slot, in PeerHeader header, out PeerResult moved)
     {
         // A member that leaves names this node before its last writes and the slot are here.
-        bool isMoved = !IsMine(slot) && !StandsIn(slot, header.StandIn)
+        bool isMoved = !IsMine(slot) && (!StandsIn(slot, header.StandIn) || RankOfLaterHolder(slot, header) > 0)
             && (!header.Final || States[slot] is not SlotState.Others
                 || Follows(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })
                 || News?.Defers() is true);
@@ -271,10 +274,28 @@ internal sealed class ClusterView
     private PeerResult MovedOf(int slot, in PeerHeader header)
     {
         if (header is { StandIn: 0, Final: false }) return new PeerResult(PeerStatus.Moved, Owner: HolderOf(slot));
+        if (RankOfLaterHolder(slot, header) is > 0 and var later)
+        {
+            uint flags = (uint)later | PeerResult.FinalStandIn;
+            return new PeerResult(PeerStatus.Moved, Flags: flags, Owner: HolderOf(slot));
+        }
+
         int rank = RankToAsk(slot, out MemberLink? link);
         if (header.StandIn > 0) _ = link?.AnswersAsync();   // the caller has lost a member: it may be this one
         Member next = link?.Member ?? (rank > 0 ? Self : HolderOf(slot));
         return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
+    }
+
+    // A stand-in that leaves gives the slot to the next one, which has the later writes. 0 = this node has not.
+    private int RankOfLaterHolder(int slot, in PeerHeader header)
+    {
+        if (header.StandIn == 0 || States[slot] is not SlotState.Given) return 0;
+        for (int rank = header.StandIn + 1; rank <= MostStandIns && rank < Members.Length; rank++)
+        {
+            if (LinkAt(slot, rank) is { CanTake: true } link && link.Member.Name == HolderOf(slot).Name) return rank;
+        }
+
+        return 0;
     }
 
     private bool IsAnyAliveBefore(int self, SlotTable next, int slot)

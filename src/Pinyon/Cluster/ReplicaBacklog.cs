@@ -38,7 +38,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     private bool _isEnded;
     private ReplicaBacklog? _successor;
 
-    /// <summary>Keys for which there was no room: the replica stays behind with them.</summary>
+    /// <summary>Grows whenever the member needs a new pass: a key found no room, or slots became owed.</summary>
     public long Forgotten
     {
         get
@@ -47,7 +47,8 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Slots in which a write of this node as a stand-in was forgotten (R6).</summary>
+    /// <summary>Slots that the member must get by a pass: a stand-in's write found no room here (R6), or the member has
+    /// restarted and needs this node's replicas (R9).</summary>
     public SlotSet Owed
     {
         get
@@ -92,19 +93,19 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     public void Add(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
-        bool isFirst = false;
+        bool isEnded, isFirst = false;
         lock (_lock)
         {
-            if (!_isEnded)
+            isEnded = _isEnded;
+            if (!isEnded)
             {
                 foreach (ReplicaWrite write in writes) KeepLocked(source, write);
                 isFirst = !_isSending && _waiting.Count > 0;
                 _isSending |= isFirst;
-                writes = [];
             }
         }
 
-        if (writes.Count > 0) PassOn(source, writes);
+        if (isEnded) Reroute(source, writes);
         if (isFirst) _ = SendAllAsync();
     }
 
@@ -115,7 +116,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         if (slots.IsEmpty) return;
         lock (_lock)
         {
-            _forgotten++;
+            _forgotten++;   // a pass that is under way must not settle these slots
             _owed.UnionWith(slots.Slots());
             _forHolder.UnionWith(slots.Slots());
             _owedSince[source] = Math.Min(since, _owedSince.GetValueOrDefault(source, ulong.MaxValue));
@@ -140,13 +141,13 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             if (forgotten != _forgotten) return;
             _owed.Clear();
             _owedSince.Clear();
-            NoteIfSettledLocked();
+            ClearForHolderIfSettledLocked();
         }
     }
 
     /// <summary>Sends nothing more: the member is gone.</summary>
     /// <param name="successor">That of the instance which has its name and slots now: it gets what waits, and what is
-    /// added later. Null: there is none.</param>
+    /// added later. Null: writes for a holder are redirected, and the rest is dropped.</param>
     public void End(ReplicaBacklog? successor = null)
     {
         (IReplicaSource Source, ReplicaWrite Write)[] left;
@@ -168,17 +169,17 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         foreach ((IReplicaSource source, ulong since) in owed) successor?.Owe(source, Owed, since);
         foreach (var same in left.GroupBy(each => each.Source, each => each.Write))
         {
-            PassOn(same.Key, [.. same]);
+            Reroute(same.Key, [.. same]);
         }
     }
 
-    private void PassOn(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
+    private void Reroute(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
         if (_successor is null) source.Redirect([.. writes.Where(static write => write.IsForHolder)]);
         else _successor.Add(source, writes);
     }
 
-    private void NoteIfSettledLocked()
+    private void ClearForHolderIfSettledLocked()
     {
         if (_isSending || _owed.Count > 0) return;
         _forHolder.Clear();
@@ -205,7 +206,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             {
                 _isRefused = left.Count > 0;
                 _sending = (null, []);
-                if (_isEnded) continue;   // they were passed on
+                if (_isEnded) continue;   // End has rerouted them
                 foreach (ReplicaWrite write in left) KeepLocked(source!, write);
             }
 
@@ -263,7 +264,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             source = first;
             _sending = (first, next);
             _isSending = next.Count > 0;
-            NoteIfSettledLocked();
+            ClearForHolderIfSettledLocked();
             return next;
         }
     }

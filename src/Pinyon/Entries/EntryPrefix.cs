@@ -12,7 +12,7 @@ internal readonly ref struct EntryPrefix
     //     bit 0: there is no value, and that is known
     //     bit 1: the two times are there, in milliseconds on this node's clock
     //     bit 2: tags are there
-    //     bit 3: this node has loaded it in place of the owner
+    //     bit 3: it was loaded in place of the owner
     //
     // The store's own time to live ends the entry; with a time of grace, that is later than `expires at`.
 

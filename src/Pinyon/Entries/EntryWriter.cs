@@ -41,7 +41,8 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
         store.Remove(key.Entry, options, time.Now);
 
-    /// <summary>Whether a key has neither an entry nor a tombstone: the oldest removal fails against both.</summary>
+    /// <summary>Whether a key has neither an entry nor a tombstone. It probes with a removal at version 1, which loses
+    /// against both, and leaves no tombstone because it has no end.</summary>
     public bool IsBlank(in CacheKey key) =>
         Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
 

@@ -12,8 +12,8 @@ internal sealed class LoadedEntries(
     /// </summary>
     private const long RetryAfter = 1000;
 
-    /// <summary>Whether this node holds a slot. If not, it loads in place of the owner (R6).</summary>
-    public required Func<int, bool> Holds { get; init; }
+    /// <summary>Whether this node answers for a slot in place of a lost owner (R6).</summary>
+    public required Func<int, bool> StandsIn { get; init; }
 
     public ulong NextVersion() => clock.Next();
 
@@ -64,7 +64,7 @@ internal sealed class LoadedEntries(
             long expiresAt = EntryTimes.At(timeToLive, now);
             var prefix = new EntryPrefix
             {
-                IsProvisional = IsProvisional(key),
+                IsProvisional = WouldBeProvisional(key),
                 RefreshAt = RefreshAt(now, expiresAt),
                 ExpiresAt = expiresAt,
                 Tags = TagList.Of(result.Tags),
@@ -91,7 +91,7 @@ internal sealed class LoadedEntries(
             var prefix = new EntryPrefix
             {
                 IsAbsent = true,
-                IsProvisional = IsProvisional(key),
+                IsProvisional = WouldBeProvisional(key),
                 Tags = TagList.Of(result.Tags),
             };
             Keep(key, prefix, default, new WriteOptions(version, ExpiresAt: EntryTimes.At(timeToLive, time.Now)));
@@ -102,8 +102,8 @@ internal sealed class LoadedEntries(
         }
     }
 
-    // Not if it replaces a write or a tombstone: what that has replaced must not come back.
-    private bool IsProvisional(in CacheKey key) => !Holds(key.Slot)
+    // A load over a write or a tombstone is not provisional: if it yielded, what those have replaced could come back.
+    private bool WouldBeProvisional(in CacheKey key) => StandsIn(key.Slot)
         && (reader.Peek(key, out KeptEntry kept) is { State: EntryState.Absent, Version: > 0 }
             || kept.IsProvisional
             || writer.IsBlank(key));

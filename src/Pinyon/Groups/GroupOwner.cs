@@ -81,7 +81,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         {
             var loaded = new LoadedEntries(_reader, writer, times, node.Clock, node.Time)
             {
-                Holds = slot => views.Current.IsMine(slot),
+                StandsIn = slot => views.Current.IsInPlaceOfOwner(slot),
             };
             _loads = new ReadThrough(options, loaded, flights, this, Counters, node.TimeProvider);
         }

@@ -15,7 +15,7 @@ internal sealed class RestartedMembers(
     ViewPublisher views, IReadOnlyList<ISlotSource> sources, GivenSlots given, NodeContext node)
 {
     // A member that starts sends two takes. The first one finds the holders of its slots, and the second one names the
-    // slots that have none. What this node does with a slot at the second take depends on that:
+    // slots that have none. Then this node acts:
     //
     //   no member holds it        This node holds it, so that callers find its entries, until it has given it to the
     //                             member (SlotGives). Only the first member in the slot's order that has entries does
@@ -30,7 +30,7 @@ internal sealed class RestartedMembers(
     private readonly long _startedAt = node.Time.Now;
     private readonly LostInstances _lost = new(node.Time);
 
-    /// <summary>By name: the member may get another link between its two takes.</summary>
+    /// <summary>By name: the member may get another link at any time while it starts.</summary>
     private readonly ConcurrentDictionary<string, Start> _starts = new();
 
     /// <inheritdoc cref="LostInstances.Note"/>
@@ -49,14 +49,14 @@ internal sealed class RestartedMembers(
     {
         Start? start = _starts.GetValueOrDefault(take.Sender);
         if (start?.Instance != take.Instance) start = null;
-        bool hasMissedStart = take.Unheld is not null && take.Age < node.Time.Now - _startedAt;
-        bool isNew = link.Instance != take.Instance && (take.IsStarting || hasMissedStart);
+        bool isSecondOfYounger = take.Unheld is not null && take.Age < node.Time.Now - _startedAt;
+        bool isNew = link.Instance != take.Instance && (take.IsStarting || isSecondOfYounger);
         if (isNew && start is null) _starts[take.Sender] = start = Begin(link, take);
         (link.Instance, link.IsLeaving, link.IsJoining) = (take.Instance, false, false);
         if (start is null || sources.All(source => source.IsEmpty)) return isNew;
-        if (isNew) start.Prepared = PrepareAsync(link, take, start);
+        if (isNew) start.Prepared = PrepareAsync(take, start);
         if (isNew || take.Unheld is not null) await start.Prepared;
-        if (take.Unheld is not null) await BringAsync(link, take, start, take.Unheld);
+        if (take.Unheld is not null) await HoldOrOweAsync(take, start, take.Unheld);
         return isNew;
     }
 
@@ -72,38 +72,41 @@ internal sealed class RestartedMembers(
         return new Start(take.Instance, lostAt, wasKilled, isFresh);
     }
 
-    // What is left of slots that this node has just given to the last instance is out of date, and is hidden, unless
-    // this node keeps a replica of them. What it has of other owners that are lost goes to the member too, if that
-    // comes first in their place: no other one has it. Not after a cut: those owners may only have been cut off too.
-    private async Task PrepareAsync(MemberLink link, SlotTake take, Start start)
+    // 1. Hide what is left of slots that were given to the last instance, unless this node replicates them.
+    // 2. Hold the slots of other lost owners for which the member is now the first stand-in, so that it gets them.
+    //    Skip this if this node has missed the start: it was cut off, so those owners may be alive.
+    private async Task PrepareAsync(SlotTake take, Start start)
     {
         await views.ChangeAsync(view => view.States.With(
-            (Wanted(view, link, take) & view.States.In(SlotState.Given)) - given.Closing, SlotState.Others));
+            (Wanted(view, take) & view.States.In(SlotState.Given)) - given.Closing, SlotState.Others));
         if (!take.IsStarting) return;
         await given.NoticeLostAsync();
         await views.ChangeAsync(view =>
         {
+            if (view.Find(take.Sender) is not { } link) return view.States;
             SlotSet lost = (view.Lost - view.OwnedBy(link)).Where(slot => view.Follows(slot, link.Equals));
             return Holding(view, FirstWithEntries(view, lost, link, start.LostAt));
         });
     }
 
-    private Task BringAsync(MemberLink link, SlotTake take, Start start, SlotSet unheld) => views.ChangeAsync(view =>
+    private Task HoldOrOweAsync(SlotTake take, Start start, SlotSet unheld) => views.ChangeAsync(view =>
     {
-        SlotSet wanted = Wanted(view, link, take);
+        if (view.Find(take.Sender) is not { } link) return view.States;
+        SlotSet wanted = Wanted(view, take);
         SlotSet replicas = wanted & view.Kept(sources.Max(source => source.Replicas));
-        SlotSet kept = FirstWithEntries(view, wanted & unheld, link, start.LostAt);
-        if (start.WasKilled) kept |= start.IsFresh ? replicas : replicas & unheld;
-        SlotSet held = take.IsStarting ? kept & unheld : SlotSet.Empty;
-        SlotSet sent = (kept & replicas) - held - view.Mine - start.Sent;
-        start.Sent |= sent;
-        foreach (ISlotSource source in sources.Where(source => source.Replicas > 0)) source.Owe(link, sent);
+        SlotSet toBring = FirstWithEntries(view, wanted & unheld, link, start.LostAt);
+        if (start.WasKilled) toBring |= start.IsFresh ? replicas : replicas & unheld;
+        SlotSet held = take.IsStarting ? toBring & unheld : SlotSet.Empty;
+        SlotSet owed = (toBring & replicas) - held - view.Mine - start.Owed;
+        start.Owed |= owed;
+        foreach (ISlotSource source in sources.Where(source => source.Replicas > 0)) source.Owe(link, owed);
         return Holding(view, held);
     });
 
     // The member may ask again, and have some of its slots from this node already.
-    private SlotSet Wanted(ClusterView view, MemberLink link, SlotTake take) =>
-        given.NotGivenTo(take.Instance, take.Slots & view.OwnedBy(link));
+    private SlotSet Wanted(ClusterView view, SlotTake take) => view.Find(take.Sender) is { } link
+        ? given.NotGivenTo(take.Instance, take.Slots & view.OwnedBy(link))
+        : SlotSet.Empty;
 
     private SlotSet FirstWithEntries(ClusterView view, SlotSet slots, MemberLink restarted, long lostAt)
     {
@@ -125,7 +128,7 @@ internal sealed class RestartedMembers(
         /// <summary>Completes when this node knows which other members are lost.</summary>
         public Task Prepared { get; set; } = Task.CompletedTask;
 
-        /// <summary>The slots whose replicas were sent.</summary>
-        public SlotSet Sent { get; set; } = SlotSet.Empty;
+        /// <summary>The slots whose replicas were put into the backlog.</summary>
+        public SlotSet Owed { get; set; } = SlotSet.Empty;
     }
 }

@@ -302,7 +302,7 @@ internal sealed class SlotGives(
         lock (_lock) _past = _past with { SlotsGiven = _past.SlotsGiven + slots.Count };
         (long entries, long bytes) = moves.CountOf(slots);
         NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes >> 20);
-        _ = Given.ForgetAsync(slots);
+        if (!node.IsLeaving) _ = Given.ForgetAsync(slots);   // else it names their holder until it ends
         return true;
     }
 

@@ -18,6 +18,9 @@ internal sealed record SlotMove(MemberLink To, SlotSet Slots, ulong Instance)
     /// <summary>Whether the pass has left entries to the member's backlog.</summary>
     public bool IsDeferred { get; set; }
 
+    /// <summary>Whether the pass over a group has ended early.</summary>
+    public bool IsCutShort { get; set; }
+
     /// <summary>Whether the member can be reached, and there was room for all that it has missed since.</summary>
-    public bool IsWhole => To.CanTake && To.Missed.Forgotten == Forgotten;
+    public bool IsWhole => !IsCutShort && To.CanTake && To.Missed.Forgotten == Forgotten;
 }

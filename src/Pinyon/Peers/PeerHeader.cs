@@ -5,7 +5,8 @@ namespace Pinyon.Peers;
 /// Fingerprint of the slot table by which the sender chose the receiver (R1); 0 with a ping, which asks for no key.
 /// </param>
 /// <param name="Clock">The sender's hybrid logical clock (R2).</param>
-/// <param name="Final">The receiver serves it whatever it believes, and grants nothing on it (R1).</param>
+/// <param name="Final">The receiver serves it whatever its table says, and grants nothing on it (R1). A stand-in does
+/// not check the members before it. A replicate is stricter instead: the receiver must hold or await the slot.</param>
 /// <param name="NotAfter">The clock past which a write must not be applied (R5); 0 for reads.</param>
 /// <param name="Wait">
 /// Milliseconds that the receiver may wait for loads before it answers with what it has (R10); 0 for all but them.

@@ -25,19 +25,14 @@ internal sealed class ReplicaCalls(
     /// <summary>How long a replica has to take what it has missed. Nothing waits for it.</summary>
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(3);
 
-    /// <summary>While a slot changes hands, each of its two members names the other one.</summary>
+    /// <summary>Before a write follows `moved`: during a handoff the two members name each other.</summary>
     private static readonly TimeSpan RedirectPause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Bytes of keys and values after which a call is full; one item more is less than what peers accept.
     /// </summary>
     private const long FullCall = 4 << 20;
 
-    /// <summary>The same in a pass, so that its calls fit a lane. Long calls were slower, and their buffers caused full
-    /// garbage collections that delayed clients.</summary>
-    private const long FullCallOfPass = 56 << 10;
-
-    /// <summary>What a message needs for an item besides its key and value, about.</summary>
-    private const int ItemBytes = 16;
+    private const int UsualItems = 512;
 
     private readonly CancellationTokenSource _ended = new();
 
@@ -65,9 +60,6 @@ internal sealed class ReplicaCalls(
             && (Replicas == 0 || view.LinkToOwner(slot) is { State: LinkState.Down });
         return view.OthersOf(slot, isBehindAll ? Replicas + 1 : Replicas);
     }
-
-    /// <inheritdoc cref="ReplicaEntries.IsProvisional"/>
-    public bool IsProvisional(in CacheKey key) => options.HasLoader && entries.IsProvisional(key);
 
     /// <summary>Sends a replica what a caller waits for.</summary>
     /// <returns>A result for each; null for one that was not answered in time.</returns>
@@ -109,14 +101,14 @@ internal sealed class ReplicaCalls(
     {
         try
         {
-            return [.. await SendAsync(isForHolder: false), .. await SendAsync(isForHolder: true)];
+            return [.. await SendPartAsync(isForHolder: false), .. await SendPartAsync(isForHolder: true)];
         }
         catch (Exception fault) when (fault is OperationCanceledException or ObjectDisposedException)
         {
             return _ended.IsCancellationRequested ? [] : writes;   // the node has ended, or the link
         }
 
-        async Task<ReplicaWrite[]> SendAsync(bool isForHolder)
+        async Task<ReplicaWrite[]> SendPartAsync(bool isForHolder)
         {
             ReplicaWrite[] sent = [.. writes.Where(write => write.IsForHolder == isForHolder && IsFor(replica, write))];
             if (sent.Length == 0) return [];
@@ -133,13 +125,19 @@ internal sealed class ReplicaCalls(
     {
         if (!write.IsForHolder) return false;
         ClusterView view = views.Current;
-        bool isMoved = result is { Status: PeerStatus.Moved };
-        bool isHere = isMoved && view.IsMine(write.Key.Slot);
-        MemberLink? next = isMoved ? view.Find(result?.Owner?.Name ?? "")
-            : asked.State is LinkState.Down ? view.LinkToOwner(write.Key.Slot)
-            : null;
-        if (!isHere && (next is null or { State: LinkState.Down } || next == asked)) return false;
-        SendToHolder(isHere ? null : next, write);
+        if (result is { Status: PeerStatus.Moved } && view.IsMine(write.Key.Slot))
+        {
+            SendToHolder(holder: null, write);
+            return true;
+        }
+
+        MemberLink? next = result switch
+        {
+            { Status: PeerStatus.Moved, Owner: { } named } => view.Find(named.Name),
+            _ => asked.State is LinkState.Down ? view.LinkToOwner(write.Key.Slot) : null,
+        };
+        if (next is null or { State: LinkState.Down } || next == asked) return false;
+        SendToHolder(next, write);
         return true;
     }
 
@@ -188,7 +186,7 @@ internal sealed class ReplicaCalls(
             {
                 if (isLate) call.Until = Deadline.After(timeout, node.TimeProvider);
                 long sent = call.Sent;
-                List<PeerItem> items = ReadFrom(writes, next, pace is null ? FullCall : FullCallOfPass);
+                List<PeerItem> items = ReadFrom(writes, next);
                 if (items.Count > 0)
                 {
                     await call.AskAsync(items, new(results, next, items.Count), cancellationToken);
@@ -243,15 +241,14 @@ internal sealed class ReplicaCalls(
     }
 
     /// <summary>The entries of one call, up to the first long value; none: the next one is long.</summary>
-    private List<PeerItem> ReadFrom(IReadOnlyList<ReplicaWrite> writes, int next, long full)
+    private List<PeerItem> ReadFrom(IReadOnlyList<ReplicaWrite> writes, int next)
     {
-        List<PeerItem> items = [];
-        for (long bytes = 0; next < writes.Count && (items.Count == 0 || bytes + writes[next].Bytes < full); next++)
+        List<PeerItem> items = new(Math.Min(writes.Count - next, UsualItems));
+        for (long bytes = 0; next < writes.Count && bytes < FullCall; next++)
         {
             if (entries.Read(writes[next]) is not { } item) break;
-            if (items.Count == 0) items.Capacity = (int)Math.Min(writes.Count - next, 1 + full / (1 + item.Length));
             items.Add(item);
-            bytes += item.Key.Bytes.Length + item.Value.Length + ItemBytes;
+            bytes += item.Key.Bytes.Length + item.Value.Length;
         }
 
         return items;

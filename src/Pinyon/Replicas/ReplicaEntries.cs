@@ -138,15 +138,15 @@ internal sealed class ReplicaEntries(
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
-    /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
-    public bool IsProvisional(in CacheKey key) =>
-        reader.Peek(key, out KeptEntry kept).Version != 0 && kept.IsProvisional;
-
-    /// <summary>Forgets what this node has loaded in place of the owner, if that is what it has of a key.</summary>
-    public void ForgetProvisional(in CacheKey key)
+    /// <summary>Lets a load in place of the owner lose against what it did not see, although its version is higher
+    /// (R3): forgets it if it is here, and refuses it if it arrives.</summary>
+    /// <returns>Whether the item is to be merged.</returns>
+    public bool SettleProvisional(in PeerItem item)
     {
-        ulong version = reader.Peek(key, out KeptEntry kept).Version;
-        if (kept.IsProvisional) Forget(new ReplicaWrite(key, version));
+        ulong version = reader.Peek(item.Key, out KeptEntry kept).Version;
+        if (item.State!.IsProvisional) return kept.IsProvisional || writer.IsBlank(item.Key);
+        if (kept.IsProvisional) Forget(new ReplicaWrite(item.Key, version));
+        return true;
     }
 
     // An entry that is dropped or evicted before it is sent goes as a removal. That must remove what is older at the
@@ -177,6 +177,7 @@ internal sealed class ReplicaEntries(
             State = new PeerState(info.Version)
             {
                 IsAbsent = prefix.IsAbsent,
+                IsProvisional = prefix.IsProvisional,
                 RefreshIn = EntryTimes.Remaining(prefix.RefreshAt, now),
                 Grace = EntryTimes.Remaining(info.ExpiresAt, now) - EntryTimes.Remaining(expiresAt, now),
             },
@@ -187,6 +188,7 @@ internal sealed class ReplicaEntries(
     public EntryPrefix PrefixOf(in PeerItem item) => new()
     {
         IsAbsent = item.State!.IsAbsent,
+        IsProvisional = item.State.IsProvisional,
         RefreshAt = item.State.RefreshIn == 0 ? 0 : EntryTimes.At(item.State.RefreshIn, time.Now),
         ExpiresAt = item.TimeToLive == 0 ? 0 : EntryTimes.At(item.TimeToLive, time.Now),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Of(item.Tags),

@@ -39,16 +39,15 @@ internal sealed class ReplicaIntake(
         if (!Takes(request, view, slot)) return new PeerResult(PeerStatus.Moved, Owner: view.HolderOf(slot));
         if (floors.HasLeftovers(slot)) return new PeerResult(PeerStatus.Busy);
 
-        // A load does not beat a write that it did not see, although its version is higher (R3).
-        if (replicas.HasLoader && !(view.IsMine(slot) && view.IsOwner(slot))) entries.ForgetProvisional(item.Key);
+        if (replicas.HasLoader && !entries.SettleProvisional(item)) return new PeerResult(PeerStatus.Stored);
 
         // If this node holds the slot, it has made removals that the sender cannot know.
         PeerItem incoming = view.IsMine(slot) ? item with { Expected = 0 } : item;
         PeerResult result = entries.Take(incoming, request.Header.NotAfter, received, out bool isNews);
-        if (isNews) PassOn(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
-        if (request.Header.Final && !Takes(request, views.Current, slot))
+        if (isNews) Forward(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
+        if (IsForHolder(request) && !Takes(request, views.Current, slot))
         {
-            return new PeerResult(PeerStatus.Moved, Owner: view.OwnerOf(slot));   // it was given away just now
+            return new PeerResult(PeerStatus.Moved, Owner: views.Current.HolderOf(slot));   // given just now
         }
 
         // What this node wrote in the owner's place is on its way there. An owner that learned of a higher version here
@@ -60,13 +59,13 @@ internal sealed class ReplicaIntake(
     }
 
     // A stand-in's write for a slot that this node awaits goes to the holder too: the slot may never arrive here.
-    private void PassOn(PeerRequest request, ClusterView view, in ReplicaWrite write)
+    private void Forward(PeerRequest request, ClusterView view, in ReplicaWrite write)
     {
         if (view.IsMine(write.Key.Slot))
         {
             replicas.PassOn(write);
         }
-        else if (request.Header.Final && view.Find(view.HolderOf(write.Key.Slot).Name) is { } holder)
+        else if (IsForHolder(request) && view.Find(view.HolderOf(write.Key.Slot).Name) is { } holder)
         {
             replicas.Calls.SendToHolder(holder, write with { IsInstead = true });
         }
@@ -74,8 +73,10 @@ internal sealed class ReplicaIntake(
 
     // A member that sees this node as a new replica is refused until this node sees that too: the change hides what is
     // here of the slot, and the member would not bring it again.
-    private bool Takes(PeerRequest request, ClusterView view, int slot) => request.Header.Final
+    private bool Takes(PeerRequest request, ClusterView view, int slot) => IsForHolder(request)
         ? view.States[slot] is SlotState.Held or SlotState.Awaited
         : view.Keeps(slot, replicas.Count) || view.IsBroughtBack(slot) || view.IsNext(slot)
             || (request.Header.Ring == view.Ring && view.Keeps(slot, ClusterView.MostStandIns));
+
+    private static bool IsForHolder(PeerRequest request) => request.Header.Final;
 }

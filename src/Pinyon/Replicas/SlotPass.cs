@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Handoff;
@@ -14,15 +13,11 @@ namespace Pinyon.Replicas;
 /// <param name="node">This node.</param>
 internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCalls calls, NodeContext node) : ISlotSource
 {
-    // Keys are collected for each member and sent in calls that fit a lane, each with what the entry is at that moment.
-    // One call is under way to each member, while the next keys are collected: with four, the p99 of clients doubled.
-    // Only a node that leaves sends more, because it loses what it has not brought in time.
+    // Keys are collected for each member and sent in calls (PassWindow), each with what the entry is at that moment.
     //
     // The keys that are read most go first: if time runs out, they are there.
 
     private const int KeysPerStep = 4_096;
-    private const int KeysPerCall = 512;
-    private const int CallsWhileLeaving = 8;
     private const int MostHottest = 4_096;
 
     /// <summary>How often a member is asked again that has no room, or has yet to see the change.</summary>
@@ -54,36 +49,23 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     public async Task BringAsync(SlotMoves moves)
     {
-        var found = new Found(moves);
+        var windows = moves.All.ToDictionary(
+            move => move.To, move => new PassWindow(writes => BringAsync(move, writes, moves), node));
+        var found = new Found(moves, windows);
         FindHottest(found);
-        var underWay = moves.All.ToDictionary(move => move.To, _ => new Queue<Task>());
-        int mostCalls = node.IsLeaving ? CallsWhileLeaving : 1;
         ulong position = 0;
         do
         {
             await Task.Yield();   // not on the thread of a lane, where replies to clients would wait
             position = store.Scan(position, KeysPerStep, node.Time.Now, ref found, ref found);
-            foreach (SlotMove move in moves.All)
-            {
-                List<ReplicaWrite> writes = found.Writes[move.To];
-                if (writes.Count < KeysPerCall && position != 0) continue;
-                for (int first = 0; first < writes.Count; first += KeysPerCall)
-                {
-                    ReplicaWrite[] part = PartOf(writes, first);
-                    if (underWay[move.To].Count == mostCalls) await underWay[move.To].Dequeue();
-                    underWay[move.To].Enqueue(BringAsync(move, part, moves));
-                }
-
-                writes.Clear();
-            }
+            await Task.WhenAll(windows.Values.Select(static window => window.SendFullAsync()));
         }
         while (position != 0 && moves.All.Any(move => move.IsWhole));
 
-        await Task.WhenAll(underWay.Values.SelectMany(static calls => calls));
+        // A member may be back before the other groups have ended.
+        foreach (SlotMove move in moves.All.Where(_ => position != 0)) move.IsCutShort = true;
+        await Task.WhenAll(windows.Values.Select(static window => window.FlushAsync()));
     }
-
-    private static ReplicaWrite[] PartOf(List<ReplicaWrite> writes, int first) =>
-        CollectionsMarshal.AsSpan(writes).Slice(first, Math.Min(KeysPerCall, writes.Count - first)).ToArray();
 
     private void FindHottest(Found found)
     {
@@ -108,6 +90,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
                 return;
             }
 
+            if (move.IsDeferred) break;   // the member has refused an earlier call to the end
             await Task.Delay(RetryAfter, node.TimeProvider);
         }
 
@@ -115,13 +98,13 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         move.To.Missed.Add(calls, writes);
     }
 
-    // Older entries are a replica's, and the owner may have removed them since. A load must not beat its writes (R3).
+    // Older entries are a replica's, and the owner may have removed them since.
     private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
     {
         ulong since = owner.Missed.OwedSince(calls);
         SlotSet forHolder = owner.Missed.ForHolder.Slots;
         return [.. all
-            .Where(write => write.Version >= since && !calls.IsProvisional(write.Key))
+            .Where(write => write.Version >= since)
             .Select(write => write with { IsInstead = true, IsForHolder = forHolder.Contains(write.Key.Slot) })];
     }
 
@@ -142,11 +125,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     }
 
     /// <summary>What a step of the pass has found.</summary>
-    private sealed class Found(SlotMoves moves) : IEntryFilter, IScanSink
+    private sealed class Found(SlotMoves moves, Dictionary<MemberLink, PassWindow> windows) : IEntryFilter, IScanSink
     {
-        public Dictionary<MemberLink, List<ReplicaWrite>> Writes { get; } =
-            moves.All.ToDictionary(move => move.To, _ => new List<ReplicaWrite>());
-
         public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             moves.NextHolderOf(KeySlot.Of(key)) is null ? 0u : 1u;
 
@@ -160,7 +140,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         public void Add(in ReplicaWrite write)
         {
-            if (moves.NextHolderOf(write.Key.Slot) is { } next) Writes[next].Add(write);
+            if (moves.NextHolderOf(write.Key.Slot) is { } next) windows[next].Add(write);
         }
     }
 }

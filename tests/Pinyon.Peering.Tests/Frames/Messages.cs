@@ -124,6 +124,7 @@ internal static class Messages
     {
         IsRemoved = IsYes(random),
         IsAbsent = IsYes(random),
+        IsProvisional = IsYes(random),
         RefreshIn = AnyTime(random),
         Grace = AnyTime(random),
     };

@@ -31,10 +31,69 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
+    public void StandIn_ThatHasGivenItsSlotsAway_SendsReadsToTheirHolder() =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = KeyOf("abcd");
+            await CutOffAsync(cluster, 'a', "bcd");
+            await cluster.SetAsync('d', key, "first");
+            await cluster['b'].LeaveAsync();
+
+            await cluster.SetAsync('d', key, "second");
+
+            (await cluster.GetAsync('d', key)).ShouldBe("second");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_ThatTheNextHolderHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await CutOffAsync(cluster, 'a', "c");
+            cluster.SetLinks("a", "b", InProcessLink.Silent);
+            await cluster.SetAsync('c', key, "removed");
+            cluster.Start("b", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(10_000);
+            await cluster.On('b').RemoveAsync(key);
+            await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
+
+            cluster.SetLinks("a", "b", InProcessLink.Up);
+            await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
+            cluster.SetLinks("a", "c", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBeNull();
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Load_InPlaceOfAFrozenOwner_YieldsToItsValueAfterTheStandInHasLeft(bool loadsFirst) =>
+        ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "set");
+            await CutOffAsync(cluster, 'a', "bc");
+            if (loadsFirst) await cluster.On('b').GetAsync(key);
+            await cluster['b'].LeaveAsync();
+            await cluster.StopAsync('b');
+            ChangingCluster.TextOf(await cluster.On('c').GetAsync(key)).ShouldBe("loaded");
+
+            cluster.SetLinks("a", "c", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("set");
+        });
+
+    [Fact]
     public void Write_OfAStandIn_ForAnOwnerThatHasLeft_GoesToTheHolder() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = await WriteInPlaceAsync(cluster);
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "old");
+            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.SetAsync('b', key, "instead");
             await cluster['a'].LeaveAsync();
 
             cluster.SetLinks("b", "ac", InProcessLink.Up);
@@ -125,7 +184,7 @@ public sealed class ChangeDuringLossTests
             cluster.SetLinks("b", "a", InProcessLink.Up);
             await cluster['a'].LeaveAsync();
 
-            (await cluster.GetAsync('b', key)).ShouldBe("loaded");
+            cluster.KeptAt('b', key).ShouldBe("loaded");
         });
 
     [Fact]
@@ -280,14 +339,5 @@ public sealed class ChangeDuringLossTests
         cluster.SetLinks($"{node}", others, InProcessLink.Silent);
         await Task.WhenAll(others.SelectMany(other =>
             new[] { cluster[node].PingAsync($"{other}"), cluster[other].PingAsync($"{node}") }));
-    }
-
-    private static async Task<CacheKey> WriteInPlaceAsync(ChangingCluster cluster)
-    {
-        CacheKey key = KeyOf("abc");
-        await cluster.SetAsync('a', key, "old");
-        await CutOffAsync(cluster, 'b', "ac");
-        await cluster.SetAsync('b', key, "instead");
-        return key;
     }
 }

@@ -11,7 +11,9 @@ public sealed class HandoffCountTests
     public void Member_ThatGetsFewerSlotsThanItWasBrought_IsSaidToHaveTheirEntriesAlone() => Run(async cluster =>
     {
         CacheKey[] keys = await FillAsync(cluster);
-        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(20);
+        int calls = 0;
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+            await cluster.PassAsync(request.Operation is PeerOperation.Replicate && ++calls == 2 ? 500 : 0);
         cluster.Start("b", "ab");
         cluster.Set("ab");
         await cluster.PassAsync(100);

@@ -37,10 +37,13 @@ internal sealed class GroupClears(
     /// in place of the next holder, and may not be there yet (R6).</summary>
     private readonly List<(SlotSet Slots, ulong Version)> _given = [];
 
+    /// <summary>Those of them that this node has held: their next holder has all that was here.</summary>
+    private SlotSet _brought = SlotSet.Empty;
+
     private readonly Lock _hiding = new();
 
     /// <summary>What is to be hidden when no write for a holder waits in these slots any more.</summary>
-    private (SlotSet Slots, ulong Version) _spared = (SlotSet.Empty, 0);
+    private (SlotSet Slots, ulong Version) _deferred = (SlotSet.Empty, 0);
 
     /// <summary>The loads under way at callers.</summary>
     public required LoadRights Rights { get; init; }
@@ -123,6 +126,7 @@ internal sealed class GroupClears(
         ulong now = node.Clock.Next();
         Forget(given);
         if (!given.IsEmpty) _given.Add((given, now));
+        _brought = (_brought - given) | (given & before.Mine);
         Forget(after.Replicated(replicas));   // what is above that version there is a replica's, and goes with the rest
         Detach(before.Mine - after.Mine);
         Drop(before, before.Kept(replicas) - after.Kept(replicas) - SpareOf(after));
@@ -148,7 +152,8 @@ internal sealed class GroupClears(
         SlotSet others = slots;
         foreach ((SlotSet given, ulong version) in _given)
         {
-            Hide(view, slots & given, version);
+            floors.RaiseSlots(slots & given & _brought, version);
+            Hide(view, (slots & given) - _brought, version);
             others -= given;
         }
 
@@ -157,18 +162,18 @@ internal sealed class GroupClears(
         Detach(slots);
     }
 
-    // What this node has written in place of an owner stays until that one has it: the backlog has only its key.
+    // Keeps entries that a backlog has yet to send to a holder, since it stores only keys. Tick hides them later.
     private void Hide(ClusterView view, SlotSet slots, ulong version)
     {
         if (slots.IsEmpty) return;
-        var waiting = view.Links.Select(static link => link.Missed.ForHolder).OrderBy(static each => each.Since);
+        var waiting = WaitingIn(view).OrderBy(static each => each.Since);
         lock (_hiding)
         {
-            foreach ((SlotSet owed, ulong since) in waiting.Where(each => each.Since <= version))
+            foreach ((SlotSet forHolder, ulong since) in waiting.Where(each => each.Since <= version))
             {
-                floors.RaiseSlots(slots & owed, since - 1);
-                _spared = (_spared.Slots | (slots & owed), Math.Max(_spared.Version, version));
-                slots -= owed;
+                floors.RaiseSlots(slots & forHolder, since - 1);
+                _deferred = (_deferred.Slots | (slots & forHolder), Math.Max(_deferred.Version, version));
+                slots -= forHolder;
             }
 
             floors.RaiseSlots(slots, version);
@@ -180,14 +185,18 @@ internal sealed class GroupClears(
     {
         lock (_hiding)
         {
-            if (_spared.Slots.IsEmpty || views.IsChanging) return;
+            if (_deferred.Slots.IsEmpty || views.IsChanging) return;
             ClusterView view = views.Current;
-            SlotSet owed = view.Links.Aggregate(SlotSet.Empty, static (all, link) => all | link.Missed.ForHolder.Slots);
-            SlotSet left = view.NotBroughtBack(_spared.Slots - view.Kept(replicas) - SpareOf(view));
-            floors.RaiseSlots(left - owed, _spared.Version);
-            _spared.Slots = left & owed;
+            SlotSet forHolder = WaitingIn(view).Aggregate(SlotSet.Empty, static (all, each) => all | each.Slots);
+            SlotSet left = view.NotBroughtBack(_deferred.Slots - view.Kept(replicas) - SpareOf(view));
+            floors.RaiseSlots(left - forHolder, _deferred.Version);
+            _deferred.Slots = left & forHolder;
         }
     }
+
+    // Each backlog twice, so that a write that goes from one to another meanwhile is seen.
+    private static IEnumerable<(SlotSet Slots, ulong Since)> WaitingIn(ClusterView view) =>
+        view.Links.Concat(view.Links).Select(static link => link.Missed.ForHolder);
 
     private void Forget(SlotSet slots)
     {

@@ -96,7 +96,7 @@ internal sealed class GroupWrites(
             ClusterView view = views.Current;   // not before the gate
             bool isMoved = view.IsMoved(slot, request.Header, out results[i]);
             if (!isMoved && !StandIn.IsRefused(view, request, i, out results[i])
-                && !(node.IsLeaving && StandIn.IsPassedOn(view, request, slot, out results[i])))
+                && !(node.IsLeaving && StandIn.TryNameNext(view, request, slot, out results[i])))
             {
                 isAnyMine = true;
                 continue;

@@ -46,20 +46,19 @@ internal static class StandIn
     {
         PeerItem item = request.Items[place];
         int slot = item.Key.Slot;
-        bool isRefused = request.Header is { StandIn: > 0, Final: false } && !view.IsMine(slot)
+        bool isRefused = request.Header.StandIn > 0 && !view.IsMine(slot)
             && (request.Operation.DependsOnEntry(item)
-                || view.LinksBefore(slot).Any(link => link.State is not LinkState.Down));
+                || (!request.Header.Final && view.LinksBefore(slot).Any(link => link.State is not LinkState.Down)));
         refused = isRefused ? new PeerResult(PeerStatus.Refused) : default;
         return isRefused;
     }
 
-    /// <summary>Whether a write that this node could accept goes to the next stand-in, because this node leaves.
-    /// </summary>
+    /// <summary>Names the next stand-in for a write that this node, which leaves, could accept.</summary>
     /// <param name="view">The view by which this node answers.</param>
     /// <param name="request">The write.</param>
     /// <param name="slot">The slot of one of its items.</param>
-    /// <param name="moved">The answer, if it does.</param>
-    public static bool IsPassedOn(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
+    /// <param name="moved">The answer, if there is a next one.</param>
+    public static bool TryNameNext(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
     {
         moved = default;
         int own = request.Header.StandIn;

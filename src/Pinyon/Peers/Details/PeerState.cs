@@ -12,6 +12,9 @@ internal sealed record PeerState(ulong Version) : PeerDetail
     /// <summary>It is known that the key has no value.</summary>
     public bool IsAbsent { get; init; }
 
+    /// <summary>It was loaded in place of the owner, and replaces nothing but another such entry (R3).</summary>
+    public bool IsProvisional { get; init; }
+
     /// <summary>Milliseconds until it is to be loaded anew; 0 = never (R10).</summary>
     public long RefreshIn { get; init; }
 
