@@ -252,6 +252,7 @@ internal sealed class SlotTakes(
                 // One that leaves does not say its name: it would be given slots again.
                 if (node.IsLeaving) take = take with { Sender = "" };
                 PeerReply reply = await link.AskAsync(RequestOf(take), AnswerTime, CancellationToken.None);
+                if (take.IsStarting) await NameHolderAsync(link.Member, SlotsOf(reply));
                 if (reply.Results[0].Status is PeerStatus.Busy && take.IsStarting && Since(began) < LongestNews)
                 {
                     await views.DelayAsync(Step);
@@ -273,6 +274,14 @@ internal sealed class SlotTakes(
 
         return new(link.Member.Name, SlotSet.Empty);
     }
+
+    // Callers wait until this node can name a slot's holder, so it does not wait for the other members' answers.
+    private Task NameHolderAsync(Member holder, SlotSet slots) => slots.IsEmpty
+        ? Task.CompletedTask
+        : views.ChangeAsync(view => view.States.With(
+            (slots & view.States.In(SlotState.Awaited)).Where(slot => view.States.HolderOf(slot) is null),
+            SlotState.Awaited,
+            holder));
 
     private TimeSpan Since(long began) => node.TimeProvider.GetElapsedTime(began);
 

@@ -283,6 +283,23 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
+    public void Read_AtAMemberThatJoins_DoesNotWaitForASilentOne() =>
+        ChangingCluster.Run("bcd", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = KeyOf("abcd");
+            await cluster.SetAsync('b', key, "kept");
+            cluster.SetLinks("a", "d", InProcessLink.Silent);
+            cluster.Start("a", "abcd");
+            await cluster.ChangeAsync("abcd");
+
+            Task<string?> read = cluster.GetAsync('c', key);
+            await cluster.PassAsync(10);
+
+            read.IsCompleted.ShouldBeTrue();
+            (await read).ShouldBe("kept");
+        });
+
+    [Fact]
     public void Replica_ThatLearnsOfItsRoleAfterTheOwner_KeepsWhatItIsBrought() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
