@@ -85,7 +85,7 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
                 result = (await SendAsync([item], TimeFor(item), cancellationToken)).Results[0];
             }
 
-            bool hasNoRoom = result.Status is PeerStatus.Busy;
+            bool hasNoRoom = result is { Status: PeerStatus.Busy, Version: 0 };
             bool isOver = Until.Remaining == TimeSpan.Zero || tries >= PeerRequest.MaxLate;
             if (hasNoRoom ? Until.Remaining == TimeSpan.Zero : isOver || !IsToRepeat(result)) return result;
             if (!hasNoRoom) continue;

@@ -47,9 +47,10 @@ internal sealed class ReplicaCalls(
     /// <summary>Those that a replica did not take.</summary>
     public Counter Skipped { get; } = new();
 
-    /// <summary>Whether a replica did not answer, had no room, or refused because it sees another view.</summary>
+    /// <summary>Whether a replica did not answer, had no room, or refused because it sees another view. Busy with a
+    /// version is no miss: the replica has a later write that it made as a stand-in.</summary>
     public static bool IsMissed(PeerResult? result) =>
-        result is null or { Status: PeerStatus.Moved or PeerStatus.Busy };
+        result is null or { Status: PeerStatus.Moved } or { Status: PeerStatus.Busy, Version: 0 };
 
     /// <summary>The other members that are to have a write. A stand-in owes it to the owner, and while that is down to
     /// every replica: the owner may never return.</summary>

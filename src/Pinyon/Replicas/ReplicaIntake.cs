@@ -51,10 +51,10 @@ internal sealed class ReplicaIntake(
         }
 
         // What this node wrote in the owner's place is on its way there. An owner that learned of a higher version here
-        // first would issue what it has above it (R2), so it has to ask again.
+        // first would issue what it has above it (R2), so this is no failed condition.
         bool isInstead = result.Status is PeerStatus.ConditionFailed && !view.IsMine(slot)
             && view.LinkToOwner(slot) is { } owner && result.Version <= owner.LastInstead;
-        if (isInstead) return new PeerResult(PeerStatus.Busy);
+        if (isInstead) return new PeerResult(PeerStatus.Busy, Version: result.Version);
         return view.States[slot] is SlotState.Awaited ? result with { Flags = SlotAwaited } : result;
     }
 

@@ -282,6 +282,25 @@ public sealed class ChangeDuringLossTests
             (await cluster.GetAsync('c', key)).ShouldBe("kept");
         });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Slots_OfAMemberThatStaysAway_MoveToAStandInThatHasWrittenAlready(int replicas) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "old");
+            await CutOffAsync(cluster, 'b', "ac");
+            await cluster['a'].LeaveAsync();
+            await cluster.StopAsync('a');
+            await cluster.SetAsync('b', key, "new");
+
+            cluster.SetLinks("b", "c", InProcessLink.Up);
+            await cluster.PassAsync(20_000);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("new");
+        });
+
     [Fact]
     public void Read_AtAMemberThatJoins_DoesNotWaitForASilentOne() =>
         ChangingCluster.Run("bcd", ChangingCluster.Group(), async cluster =>
@@ -289,6 +308,8 @@ public sealed class ChangeDuringLossTests
             CacheKey key = KeyOf("abcd");
             await cluster.SetAsync('b', key, "kept");
             cluster.SetLinks("a", "d", InProcessLink.Silent);
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+                await cluster.PassAsync(request.Operation is PeerOperation.Replicate ? 500 : 0);
             cluster.Start("a", "abcd");
             await cluster.ChangeAsync("abcd");
 
