@@ -20,8 +20,8 @@ internal sealed class RestartedMembers(
     //   no member holds it        This node holds it, so that callers find its entries, until it has given it to the
     //                             member (SlotGives). Only the first member in the slot's order that has entries does
     //                             so; after a kill each replica, since those before it may have been killed too.
-    //   another one holds it      This node must not answer too: it may have missed writes. But after a kill the holder
-    //                             may be a stand-in that has little, so this node sends its replicas (ReplicaRefill).
+    //   another one holds it      This node must not answer too: it may have missed writes. But the holder may be a
+    //                             stand-in that has little, so the same members send their replicas (ReplicaRefill).
     //
     // If this node was frozen or cut off, it gets only the second take, when the member answers for its slots already.
     // It sends its replicas of the slots that no member held. A node that is younger than the member ignores that
@@ -94,8 +94,9 @@ internal sealed class RestartedMembers(
         if (view.Find(take.Sender) is not { } link) return view.States;
         SlotSet wanted = Wanted(view, take);
         SlotSet replicas = wanted & view.Kept(sources.Max(source => source.Replicas));
-        SlotSet toBring = FirstWithEntries(view, wanted & unheld, link, start.LostAt);
-        if (start.WasKilled) toBring |= start.IsFresh ? replicas : replicas & unheld;
+        SlotSet toBring = FirstWithEntries(view, wanted, link, start.LostAt);
+        if (start.WasKilled) toBring |= replicas;
+        if (!start.IsFresh) toBring &= unheld;
         SlotSet held = take.IsStarting ? toBring & unheld : SlotSet.Empty;
         SlotSet owed = (toBring & replicas) - held - view.Mine - start.Owed;
         start.Owed |= owed;
