@@ -25,7 +25,6 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Theory]
-    [InlineData(15_910)]   // a new member had the only replica when the owner restarted, and did not bring it
     [InlineData(20_740)]   // a node that had just started stood in, with a clock that was behind
     [InlineData(21_557)]   // a stand-in answered with a value that had expired at its owner
     public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed) => Simulation.Run(Worlds.Of(seed), seed);

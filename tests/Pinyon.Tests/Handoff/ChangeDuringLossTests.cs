@@ -1,3 +1,4 @@
+using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
@@ -299,6 +300,24 @@ public sealed class ChangeDuringLossTests
             await cluster.PassAsync(20_000);
 
             (await cluster.GetAsync('c', key)).ShouldBe("new");
+        });
+
+    [Fact]
+    public void Replica_ThatNeverMetTheKilledOwner_BringsWhatAnEmptyHolderLacks() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOf("abc");
+            await cluster.SetAsync('a', key, "kept");
+            await cluster.StopAsync('a');
+            cluster.Start("a", "abc", isReady: false);
+
+            // As if `b` had just joined, and `c` had taken the slot in order to bring it there.
+            cluster['b'].View.Find("a")!.IsJoining = true;
+            await cluster['c'].Views.ChangeAsync(view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Held));
+            await cluster['a'].JoinAsync();
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("kept");
         });
 
     [Fact]
