@@ -72,7 +72,7 @@ internal sealed class RestartedMembers(
         return new Start(take.Instance, lostAt, wasKilled, isFresh);
     }
 
-    // 1. Hide what is left of slots that were given to the last instance, unless this node replicates them.
+    // 1. Hide the old entries of slots that were given to the last instance, unless this node replicates them.
     // 2. Hold the slots of other lost owners for which the member is now the first stand-in, so that it gets them.
     //    Skip this if this node has missed the start: it was cut off, so those owners may be alive.
     private async Task PrepareAsync(SlotTake take, Start start)

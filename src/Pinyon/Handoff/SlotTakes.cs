@@ -197,7 +197,7 @@ internal sealed class SlotTakes(
         MemberLink[] asked = [.. view.Links.Where(link => isAwaiting || !_met.Contains(link) || IsUntold(link))];
         SlotSet unheld = await AskAsync(view, asked);
         SlotSet settled = unheld & _free;
-        SlotSet awaited = views.Current.States.In(SlotState.Awaited);   // a holder may have given some meanwhile
+        SlotSet awaited = views.Current.States.In(SlotState.Awaited);   // some may have arrived during the round
         if (IsStarting) _unheld = (_unheld ?? SlotSet.Empty) | (unheld & awaited);
         await views.ChangeAsync(now => WithHolders(now, settled));
         if (!IsAnyUnknown(views.Current)) _known.TrySetResult();

@@ -194,7 +194,7 @@ internal sealed class GroupClears(
         }
     }
 
-    // Each backlog twice, so that a write that goes from one to another meanwhile is seen.
+    // Reads each backlog twice, because a write can move from one to another during the first read.
     private static IEnumerable<(SlotSet Slots, ulong Since)> WaitingIn(ClusterView view) =>
         view.Links.Concat(view.Links).Select(static link => link.Missed.ForHolder);
 
