@@ -147,7 +147,7 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     /// <summary>Sends nothing more: the member is gone.</summary>
     /// <param name="successor">That of the instance which has its name and slots now: it gets what waits, and what is
-    /// added later. Null: writes for a holder are redirected, and the rest is dropped.</param>
+    /// added later. Null: what is for a holder is redirected, and the rest is dropped.</param>
     public void End(ReplicaBacklog? successor = null)
     {
         (IReplicaSource Source, ReplicaWrite Write)[] left;
@@ -166,7 +166,12 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             _successor = successor;
         }
 
-        foreach ((IReplicaSource source, ulong since) in owed) successor?.Owe(source, Owed, since);
+        foreach ((IReplicaSource source, ulong since) in owed)
+        {
+            if (successor is null) source.Redirect(Owed, since);
+            else successor.Owe(source, Owed, since);
+        }
+
         foreach (var same in left.GroupBy(each => each.Source, each => each.Write))
         {
             Reroute(same.Key, [.. same]);

@@ -98,7 +98,7 @@ internal sealed class RestartedMembers(
         if (start.WasKilled) toBring |= replicas;
         if (!start.IsFresh) toBring &= unheld;
         SlotSet held = take.IsStarting ? toBring & unheld : SlotSet.Empty;
-        SlotSet owed = (toBring & replicas) - held - view.Mine - start.Owed;
+        SlotSet owed = (toBring & replicas) - held - view.Mine - given.Closing - start.Owed;
         start.Owed |= owed;
         foreach (ISlotSource source in sources.Where(source => source.Replicas > 0)) source.Owe(link, owed);
         return Holding(view, held);

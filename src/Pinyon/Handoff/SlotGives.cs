@@ -106,7 +106,7 @@ internal sealed class SlotGives(
 
             // What no member could take, and what was written in place of a silent one, is nowhere else. If the process
             // of that member is gone, it may never come back.
-            for (TimeSpan waited = default; waited < LongestSilence && IsOwing(); waited += Step)
+            for (TimeSpan waited = default; waited < LongestSilence && IsOwing(waited); waited += Step)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 await views.DelayAsync(Step);
@@ -150,9 +150,10 @@ internal sealed class SlotGives(
             Restarted.Keep(after);
             _ = Given.ForgetAsync(after.States.In(SlotState.Given));
         }
-        else if ((after.Mine - after.Owned - before.Mine).IsEmpty)
+        else if ((after.Mine - after.Owned - before.Mine).IsEmpty
+            && (!node.IsLeaving || (after.Mine & before.States.In(SlotState.Awaited)).IsEmpty))
         {
-            return;   // it was given nothing that is another member's
+            return;   // it got no slot that has to go on
         }
 
         Wake();
@@ -253,12 +254,19 @@ internal sealed class SlotGives(
         return _past with { Entries = _past.Entries + entries, Bytes = _past.Bytes + bytes };
     }
 
-    private bool IsOwing()
+    // An awaited slot without a holder is this node's in a moment. An empty node waits too, but briefly: it accepts
+    // writes for as long as it holds a slot.
+    private bool IsOwing(TimeSpan waited)
     {
         ClusterView view = views.Current;
-        bool hasEntries = !view.States.In(SlotState.Held).IsEmpty && sources.Any(source => !source.IsEmpty);
+        bool hasSlots = sources.All(source => source.IsEmpty)
+            ? !view.Mine.IsEmpty && waited < AnswerTime
+            : !view.Mine.IsEmpty || !view.States.In(SlotState.Awaited).Where(HasNoHolder).IsEmpty;
         return !views.IsEnded && view.Links.Any(link => !link.IsGone && !link.IsLeaving
-            && (!link.Missed.IsSettled || (hasEntries && !view.Guests.Contains(link))));
+            && (!link.Missed.IsSettled || (hasSlots && !view.Guests.Contains(link))));
+
+        bool HasNoHolder(int slot) =>
+            view.States.HolderOf(slot) is not { } holder || view.Find(holder.Name) is null or { State: LinkState.Down };
     }
 
     /// <summary>Asks a member which slots it takes: it may see other members, or be leaving too.</summary>

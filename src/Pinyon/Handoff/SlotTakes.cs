@@ -229,7 +229,12 @@ internal sealed class SlotTakes(
     /// <returns>Awaited slots that no member has.</returns>
     private async Task<SlotSet> AskAsync(ClusterView view, MemberLink[] links)
     {
-        if (view.Owned.IsEmpty) return view.Owned;
+        if (view.Owned.IsEmpty)
+        {
+            lock (_lock) _holders = [];
+            return SlotSet.Empty;
+        }
+
         var take = new SlotTake(view.Owned, view.Self.Name, Instance, IsStarting) { Age = node.Time.Now - _startedAt };
         Member[] strangers;
         lock (_lock) strangers = [.. _left.Where(member => view.Find(member.Name) is null)];

@@ -3,6 +3,7 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Handoff;
 using Pinyon.Observation;
 using Pinyon.Peers;
+using Pinyon.Routing;
 
 namespace Pinyon.Replicas;
 
@@ -80,6 +81,14 @@ internal sealed class ReplicaCalls(
     {
         if (views.IsEnded) return;
         foreach (ReplicaWrite write in writes) SendToHolder(views.Current.LinkToOwner(write.Key.Slot), write);
+    }
+
+    /// <inheritdoc/>
+    public void Redirect(SlotSet slots, ulong since)
+    {
+        if (views.IsEnded) return;
+        ClusterView view = views.Current;
+        foreach (MemberLink owner in view.Links) owner.Missed.Owe(this, slots & view.OwnedBy(owner), since);
     }
 
     /// <inheritdoc/>

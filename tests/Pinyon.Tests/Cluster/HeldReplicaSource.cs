@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Routing;
 
 namespace Pinyon.Tests.Cluster;
 
@@ -25,6 +26,10 @@ internal sealed class HeldReplicaSource : IReplicaSource
         Task.FromResult<IReadOnlyList<ReplicaWrite>>([]);
 
     public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+    {
+    }
+
+    public void Redirect(SlotSet slots, ulong since)
     {
     }
 

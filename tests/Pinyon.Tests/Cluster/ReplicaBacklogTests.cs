@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;
@@ -128,6 +129,10 @@ public sealed class ReplicaBacklogTests
         }
 
         public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+        {
+        }
+
+        public void Redirect(SlotSet slots, ulong since)
         {
         }
 

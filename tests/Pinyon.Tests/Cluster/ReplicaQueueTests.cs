@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;
@@ -138,6 +139,10 @@ public sealed class ReplicaQueueTests
             MemberLink replica, IReadOnlyList<ReplicaWrite> writes) => Task.FromResult(writes);
 
         public void Redirect(IReadOnlyList<ReplicaWrite> writes)
+        {
+        }
+
+        public void Redirect(SlotSet slots, ulong since)
         {
         }
 

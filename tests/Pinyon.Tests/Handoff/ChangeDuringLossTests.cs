@@ -1,9 +1,7 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Handoff;
@@ -17,7 +15,7 @@ public sealed class ChangeDuringLossTests
     public void StandIn_ThatHasLeft_SendsWritesToTheNextOne(bool isOwnerLostFirst) =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("abcd");
+            CacheKey key = ChangingCluster.KeyInOrder("abcd");
             if (isOwnerLostFirst) cluster.SetLinks("a", "bcd", InProcessLink.Silent);
             await cluster['b'].LeaveAsync();
             cluster.SetLinks("a", "bcd", InProcessLink.Silent);
@@ -35,8 +33,8 @@ public sealed class ChangeDuringLossTests
     public void StandIn_ThatHasGivenItsSlotsAway_SendsReadsToTheirHolder() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("abcd");
-            await CutOffAsync(cluster, 'a', "bcd");
+            CacheKey key = ChangingCluster.KeyInOrder("abcd");
+            await cluster.CutOffAsync('a', "bcd");
             await cluster.SetAsync('d', key, "first");
             await cluster['b'].LeaveAsync();
 
@@ -49,8 +47,8 @@ public sealed class ChangeDuringLossTests
     public void Write_OfAStandIn_ThatTheNextHolderHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
-            await CutOffAsync(cluster, 'a', "c");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.CutOffAsync('a', "c");
             cluster.SetLinks("a", "b", InProcessLink.Silent);
             await cluster.SetAsync('c', key, "removed");
             cluster.Start("b", "abc");
@@ -73,9 +71,9 @@ public sealed class ChangeDuringLossTests
     public void Load_InPlaceOfAFrozenOwner_YieldsToItsValueAfterTheStandInHasLeft(bool loadsFirst) =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "set");
-            await CutOffAsync(cluster, 'a', "bc");
+            await cluster.CutOffAsync('a', "bc");
             if (loadsFirst) await cluster.On('b').GetAsync(key);
             await cluster['b'].LeaveAsync();
             await cluster.StopAsync('b');
@@ -91,9 +89,9 @@ public sealed class ChangeDuringLossTests
     public void Write_OfAStandIn_ForAnOwnerThatHasLeft_GoesToTheHolder() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.CutOffAsync('b', "ac");
             await cluster.SetAsync('b', key, "instead");
             await cluster['a'].LeaveAsync();
 
@@ -111,8 +109,8 @@ public sealed class ChangeDuringLossTests
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             // The write waits, although `c` reaches both members before it again.
-            CacheKey key = KeyOf("abc");
-            await CutOffAsync(cluster, 'c', "ab");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.CutOffAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
             var release = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (to, request) =>
@@ -130,12 +128,12 @@ public sealed class ChangeDuringLossTests
     public void Write_OfAStandIn_OutlastsItsSpareReplica() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
             cluster.SetLinks("c", "ab", InProcessLink.Silent);
             cluster.Start("b", "abc");
             await cluster.ChangeAsync("abc");
-            await CutOffAsync(cluster, 'c', "ab");
+            await cluster.CutOffAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
             cluster['c'].View.States.Spare.Contains(key.Slot).ShouldBeTrue();
 
@@ -155,12 +153,12 @@ public sealed class ChangeDuringLossTests
     public void Load_OfAStandIn_YieldsToTheValueOfAnOwnerThatLeaves(int replicas) =>
         ChangingCluster.Run("abc", Loading(replicas), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             cluster.Transport.BeforeDelivery = (_, request) => request.Operation is PeerOperation.Replicate
                 ? throw new PeerException(PeerFailure.Busy, "The replica misses it.")
                 : default;
             await cluster.SetAsync('a', key, "set");
-            await CutOffAsync(cluster, 'b', "a");
+            await cluster.CutOffAsync('b', "a");
             cluster.Transport.BeforeDelivery = null;
             await cluster.PassAsync(10);
             ChangingCluster.TextOf(await cluster.On('b').GetAsync(key)).ShouldBe("loaded");
@@ -176,9 +174,9 @@ public sealed class ChangeDuringLossTests
     public void Load_OfAStandIn_AfterItsOwnRemoval_DoesNotYield() =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "removed");
-            await CutOffAsync(cluster, 'b', "a");
+            await cluster.CutOffAsync('b', "a");
             await cluster.On('b').RemoveAsync(key);
             await cluster.On('b').GetAsync(key);
 
@@ -192,9 +190,9 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatHasMissedALeave_DoesNotAnswerBesideTheHolder() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.CutOffAsync('b', "ac");
             await cluster['a'].LeaveAsync();
             await cluster.StopAsync('a');
             await cluster.SetAsync('c', key, "new");
@@ -218,7 +216,7 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatIsCutOffWhileItsOwnerRestarts_BringsItsEntriesLater(string from) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "kept");
             cluster.SetLinks("b", from, InProcessLink.Silent);
             await cluster.StopAsync('a');
@@ -236,8 +234,8 @@ public sealed class ChangeDuringLossTests
     public void Member_ThatMissedARestart_TakesNoSlotsOfAThirdOne() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            await cluster.SetAsync('b', KeyOf("bac"), "any");
-            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.SetAsync('b', ChangingCluster.KeyInOrder("bac"), "any");
+            await cluster.CutOffAsync('b', "ac");
             await cluster.StopAsync('a');
             cluster.Start("a", "abc");
             await cluster.PassAsync(10_000);
@@ -254,9 +252,9 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatWasCutOffForLong_BringsNoRemovedKeyBackAfterALeave(bool missesTheStart) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "removed");
-            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.CutOffAsync('b', "ac");
             await cluster.On('a').RemoveAsync(key);
             await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
             await cluster['a'].LeaveAsync();
@@ -274,7 +272,7 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatLeaves_AnswersReadsInPlaceOfTheOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "kept");
             await cluster['b'].LeaveAsync();
 
@@ -289,9 +287,9 @@ public sealed class ChangeDuringLossTests
     public void Slots_OfAMemberThatStaysAway_MoveToAStandInThatHasWrittenAlready(int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            await CutOffAsync(cluster, 'b', "ac");
+            await cluster.CutOffAsync('b', "ac");
             await cluster['a'].LeaveAsync();
             await cluster.StopAsync('a');
             await cluster.SetAsync('b', key, "new");
@@ -306,7 +304,7 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatNeverMetTheKilledOwner_BringsWhatAnEmptyHolderLacks() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abc");
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "kept");
             await cluster.StopAsync('a');
             cluster.Start("a", "abc", isReady: false);
@@ -324,7 +322,7 @@ public sealed class ChangeDuringLossTests
     public void Read_AtAMemberThatJoins_DoesNotWaitForASilentOne() =>
         ChangingCluster.Run("bcd", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("abcd");
+            CacheKey key = ChangingCluster.KeyInOrder("abcd");
             await cluster.SetAsync('b', key, "kept");
             cluster.SetLinks("a", "d", InProcessLink.Silent);
             cluster.Transport.BeforeDelivery = async (_, request) =>
@@ -343,7 +341,7 @@ public sealed class ChangeDuringLossTests
     public void Replica_ThatLearnsOfItsRoleAfterTheOwner_KeepsWhatItIsBrought() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
-            CacheKey key = KeyOf("abcd");
+            CacheKey key = ChangingCluster.KeyInOrder("abcd");
             await cluster.SetAsync('a', key, "kept");
             await cluster.StopAsync('b');
 
@@ -359,9 +357,9 @@ public sealed class ChangeDuringLossTests
     public void Leave_AfterAClearThatASilentMemberHasMissed_WaitsForIt() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = KeyOf("ba");
+            CacheKey key = ChangingCluster.KeyInOrder("ba");
             await cluster.SetAsync('b', key, "cleared");
-            await CutOffAsync(cluster, 'a', "b");
+            await cluster.CutOffAsync('a', "b");
             Task clear = cluster.On('a').ClearAsync(CancellationToken.None).AsTask();
             await Assert.ThrowsAsync<CacheException>(() => clear);
 
@@ -374,27 +372,9 @@ public sealed class ChangeDuringLossTests
             (await cluster.GetAsync('b', key)).ShouldBeNull();
         });
 
-    /// <summary>A key whose slot has these members, in this order.</summary>
-    private static CacheKey KeyOf(string order)
-    {
-        var table = new SlotTable(new MembershipSnapshot(order.Select(name => TestCluster.MemberNamed($"{name}"))));
-        return Enumerable.Range(0, 100_000).Select(i => new CacheKey($"key-{i}")).First(key => OrderOf(key) == order);
-
-        string OrderOf(CacheKey key) =>
-            string.Concat(order.Select((_, rank) => table.Members.Members[table.MemberAt(key.Slot, rank)].Name));
-    }
-
     private static GroupOptions Loading(int replicas) => ChangingCluster.Group(replicas) with
     {
         Loader = new ScriptedLoader().LoadAsync,
         LoadScheduler = new ImmediateScheduler(),
     };
-
-    /// <summary>Cuts a node off from others, and waits until all of them know it.</summary>
-    private static async Task CutOffAsync(ChangingCluster cluster, char node, string others)
-    {
-        cluster.SetLinks($"{node}", others, InProcessLink.Silent);
-        await Task.WhenAll(others.SelectMany(other =>
-            new[] { cluster[node].PingAsync($"{other}"), cluster[other].PingAsync($"{node}") }));
-    }
 }

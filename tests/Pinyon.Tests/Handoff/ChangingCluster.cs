@@ -82,6 +82,16 @@ internal sealed class ChangingCluster : IAsyncDisposable
                 pair.Table.Members.Members[pair.Table.OwnerOf(key.Slot)].Name == $"{pair.Owner}"));
     }
 
+    /// <summary>A key whose slot has these members, in this order.</summary>
+    public static CacheKey KeyInOrder(string order)
+    {
+        SlotTable table = TableOf(order);
+        return Enumerable.Range(0, 100_000).Select(i => new CacheKey($"key-{i}")).First(key => OrderOf(key) == order);
+
+        string OrderOf(CacheKey key) =>
+            string.Concat(order.Select((_, rank) => table.Members.Members[table.MemberAt(key.Slot, rank)].Name));
+    }
+
     public Group On(char name) => this[name].Group(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>Starts another node; the others do not know it yet.</summary>
@@ -157,6 +167,14 @@ internal sealed class ChangingCluster : IAsyncDisposable
             Transport.Set(one, other, link);
             Transport.Set(other, one, link);
         }
+    }
+
+    /// <summary>Cuts a node off from others, and waits until all of them know it.</summary>
+    public Task CutOffAsync(char node, string others)
+    {
+        SetLinks($"{node}", others, InProcessLink.Silent);
+        return Task.WhenAll(others.SelectMany(other =>
+            new[] { this[node].PingAsync($"{other}"), this[other].PingAsync($"{node}") }));
     }
 
     public Task PassAsync(double milliseconds) => Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time);

@@ -69,6 +69,24 @@ public sealed class OverflowTests
     });
 
     [Fact]
+    public void Writes_BeyondTheBacklog_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
+            await cluster.CutOffAsync('a', "bc");
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.SetAsync('a', key, "instead");
+            cluster.SetLinks("a", "c", InProcessLink.Up);
+            await cluster.PassAsync(5_000);
+
+            await cluster.StopAsync('b');
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(20_000);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("instead");
+        });
+
+    [Fact]
     public void StandIn_BeyondItsBacklog_BringsNoOldReplicaBack() => RunCut(replicas: 1, test: async (cluster, key) =>
     {
         await cluster.On('b').RemoveAsync(key);

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Peers;
 
 namespace Pinyon.Tests.Handoff;
@@ -6,6 +7,33 @@ namespace Pinyon.Tests.Handoff;
 /// <summary>A killed member answers again before it has found the others, and asked them for its slots (R6).</summary>
 public sealed class StartingMemberTests
 {
+    [Fact]
+    public void SecondTake_WhileTheSlotsAreBeingGiven_CausesNoSecondPass() =>
+        ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            await cluster.SetAsync('a', ChangingCluster.KeyInOrder("ba"), "value");
+            var closing = new TaskCompletionSource();
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+            {
+                if (request.Operation is PeerOperation.Take && SlotTake.Of(request).Unheld is not null)
+                {
+                    await closing.Task;
+                }
+                else if (request.Operation is PeerOperation.Give && !SlotGive.Of(request).IsOffer)
+                {
+                    closing.TrySetResult();
+                    await cluster.PassAsync(100);
+                }
+            };
+
+            cluster.Start("b", "ab");
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(10_000);
+
+            cluster.ShouldBeSettled("ab");
+            cluster['a'].View.Links[0].Missed.Forgotten.ShouldBe(0);
+        });
+
     /// <summary>Longer than the time limit of a request; a start may take 5 s.</summary>
     private const int StartTime = 4_000;
 

@@ -175,6 +175,16 @@ public sealed class NodeLogTests
         disagreement.IsLasting.ShouldBeFalse();
     }
 
+    [Fact]
+    public void OtherRings_SeenBrieflyEveryFewSeconds_AreNoLastingDisagreement()
+    {
+        var disagreement = new Pinyon.Observation.Disagreement();
+
+        for (int second = 1; second <= 20; second++) disagreement.Note(1, isSeen: second % 6 == 0, second * 1_000);
+
+        disagreement.IsLasting.ShouldBeFalse();
+    }
+
     private static void PassASecond(TestCluster cluster)
     {
         for (int tick = 0; tick < 10; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
