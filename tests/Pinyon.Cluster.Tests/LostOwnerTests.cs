@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json.Nodes;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -33,6 +34,27 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
         output.WriteLine($"killed: {killed}");
 
         killed.Failed.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Node_KilledWithCopiesOfHotKeys_FailsNoWriteOfThem()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync();
+        string[] keys = [.. Enumerable.Range(0, 12).Select(i => $"hot-{i}")];
+        foreach (string key in keys) await SetAsync(key);
+        for (int round = 0; round < 100 || !await HasCopiesAsync(cluster, cluster.Nodes[2]); round++)
+        {
+            await Task.WhenAll(cluster.Nodes.SelectMany(node => keys.Select(key => cluster.GetAsync(node, key))));
+        }
+
+        Signals.SendKill(cluster.Nodes[2].Process.Id);
+        long killed = TimeProvider.System.GetTimestamp();
+        await Task.WhenAll(keys.Select(SetAsync));
+
+        output.WriteLine($"longest write: {TimeProvider.System.GetElapsedTime(killed).TotalMilliseconds:0} ms");
+
+        async Task SetAsync(string key) =>
+            (await cluster.PostAsync(cluster.Nodes[0], $"{{\"{key}\": 1}}")).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 
     [Fact]
@@ -75,6 +97,13 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
         {
             (await answers[i].Content.ReadAsStringAsync(Cancellation)).ShouldContain($"\"key-{i}\": {i}");
         }
+    }
+
+    private static async Task<bool> HasCopiesAsync(LocalCluster cluster, ServerNode node)
+    {
+        using HttpResponseMessage answer = await cluster.GetAsync(node, "statz");
+        JsonNode statistics = JsonNode.Parse(await answer.Content.ReadAsStringAsync(Cancellation))!;
+        return (long)statistics["groups"]!["default"]!["copies"]!["hits"]! > 0;
     }
 
     /// <summary>The keys that a node does not find, of all that were acknowledged.</summary>

@@ -9,7 +9,8 @@ namespace Pinyon.Cluster.Tests;
 /// <param name="perSecond">Requests a second.</param>
 internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond) : IDisposable
 {
-    private const int Keys = 1000;
+    /// <summary>A prime, so that each key meets every node and operation.</summary>
+    private const int Keys = 997;
 
     private static readonly TimeProvider Time = TimeProvider.System;
 
@@ -67,7 +68,7 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
     private async Task AskAsync(int number)
     {
         Uri node = nodes[number % nodes.Count].Http;
-        string key = $"steady-{number * 7919 % Keys}";
+        string key = $"steady-{number % Keys}";
         long start = Time.GetTimestamp();
         string? fault = null;
         try

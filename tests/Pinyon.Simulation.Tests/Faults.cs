@@ -112,6 +112,20 @@ internal static class Faults
         await world.Changes.ReplaceAsync();
     }
 
+    /// <summary>A process is killed, and another one starts in its place.</summary>
+    public static async Task KillOneAsync(World world)
+    {
+        await world.PauseAsync(LastBegin);
+        await world.Changes.KillAsync(world.AnyNode());
+    }
+
+    /// <summary>One loss alone: slots that have moved before are forgotten by their last holders.</summary>
+    public static async Task FreezeOrKillAsync(World world)
+    {
+        await world.PassAsync(world.AnyNode().Node.Views.LongestFarewell + LastBegin);
+        await (world.Random.Next(2) == 0 ? FreezeANodeAsync(world) : KillOneAsync(world));
+    }
+
     /// <summary>Two processes are killed at once, and others start in their places.</summary>
     public static async Task KillTwoAsync(World world)
     {

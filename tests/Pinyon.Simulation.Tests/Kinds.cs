@@ -105,6 +105,27 @@ internal static class Kinds
             LongestPause = 5 * scenario.LongestPause,
         };
 
+    /// <summary>A member freezes, and no request to another one fails (P5).</summary>
+    public static Scenario Freezing(Scenario scenario, int replicas) =>
+        GossipingWith(scenario, replicas, Faults.FreezeANodeAsync) with { MayFail = false };
+
+    /// <summary>Clients only read, one member at a time is frozen or killed, and the loads are counted (P2, I8).
+    /// </summary>
+    public static Scenario LoadingDuringLosses(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 0, Faults.FreezeOrKillAsync) with
+        {
+            Origin = new Origin(),
+            Keys = 30,   // so that some are first read during the loss
+            MoreGets = 1,
+            LongestPause = TimeSpan.FromSeconds(1.2),
+            Consistency = Consistency.LossyNeverStale,
+            Rule = LoadsOnceRule.CheckDuringLosses,
+        };
+
+    /// <summary>Counters whose owner is killed: an increment counts once, or is refused (R6).</summary>
+    public static Scenario CountingDuringKills(Scenario scenario) =>
+        GossipingWith(Updating(scenario, Updates.Counting), replicas: 1, Faults.KillOneAsync);
+
     /// <summary>Splits that may last until each side takes the other one for dead.</summary>
     public static Scenario Splitting(Scenario scenario) =>
         GossipingWith(scenario, replicas: 1, world => Faults.SplitAsync(world, LongestSplit)) with

@@ -93,9 +93,11 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         }
 
         await Task.WhenAll(nodes.Select(ReturnAsync));
+        Moment returned = history.Now();
         await _watch.WhenSettledAsync();
         await _watch.WhenNoneIsSpareAsync();
         _watch.WriteDown("a node was killed", start, history.Now(), isAlone);
+        if (world.HasOrigin) _watch.WriteDown("another one started", returned, history.Now());   // rings differ (P2)
     }
 
     /// <summary>Lets a process leave, starts another one later, and kills any process while slots move to that one.

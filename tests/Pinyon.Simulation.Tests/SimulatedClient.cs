@@ -21,10 +21,15 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private SimulatedNode? _asked;
 
+    private long _askedAt;
+
     private bool _mayFail;
 
     /// <summary>What a process answers that has ended in the meantime is lost.</summary>
     private bool IsAnswerLost => _asked is { Process.IsStopped: true };
+
+    /// <summary>P5 is no promise for a node that was frozen during the request.</summary>
+    private bool WasFrozen => _asked is { Time: var time } && (time.IsFrozen || time.ThawedAt > _askedAt);
 
     public async Task RunAsync(Scenario scenario)
     {
@@ -153,6 +158,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     public Operation Begin(SimulatedNode node, OperationKind kind, long? value = null)
     {
         _asked = node;
+        _askedAt = node.Time.GetTimestamp();
         _mayFail = world.Scenario.MayFail || node.IsStarting;
         Moment now = history.Now();
         return new Operation
@@ -180,7 +186,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         {
             _ when IsAnswerLost => OperationOutcome.Unknown,
             null => OperationOutcome.Acknowledged,
-            _ when !_mayFail => throw new InvalidOperationException(
+            _ when !_mayFail && !WasFrozen => throw new InvalidOperationException(
                 $"P5: {operation.Kind} of {operation.Client} at {operation.Start.Time} failed: {error!.Message}"),
             CacheFailure.Late or CacheFailure.NoOwner => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,

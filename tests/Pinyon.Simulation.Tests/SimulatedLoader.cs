@@ -14,7 +14,7 @@ namespace Pinyon.Simulation.Tests;
 internal sealed class SimulatedLoader(
     string node, World world, Origin origin, HistoryRecorder history, TimeProvider time)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
     /// <summary>The group, with this loader.</summary>
     public GroupOptions AddTo(GroupOptions group) => group with

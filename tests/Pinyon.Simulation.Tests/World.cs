@@ -105,8 +105,11 @@ internal sealed class World : IAsyncDisposable
         return others[Random.Next(others.Length)];
     }
 
-    /// <summary>Waits until all have found each other, if they gossip.</summary>
-    public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync() : Task.CompletedTask;
+    /// <summary>Waits until all have found each other, if they gossip; or know each other's clocks, if those are wrong.
+    /// A host does not serve before that either.</summary>
+    public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync()
+        : Scenario.ClockError == TimeSpan.Zero ? Task.CompletedTask
+        : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.AnswersAsync())));
 
     /// <summary>Waits for a random time up to a maximum.</summary>
     public Task PauseAsync(TimeSpan longest) => Task.Delay(UpTo(longest), _time);

@@ -46,6 +46,10 @@ internal static class Worlds
         ("gossip and long splits", Kinds.Splitting),
         ("members and counters", static basis => Kinds.Changing(Kinds.Updating(basis, Updates.Counting), 1, 1)),
         ("members and a guest", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 0) with { Guests = 1 }),
+        ("a frozen member", static basis => Kinds.Freezing(basis, replicas: 0)),
+        ("a frozen member with replicas", static basis => Kinds.Freezing(basis, replicas: 1)),
+        ("loads and a lost owner", Kinds.LoadingDuringLosses),
+        ("counters and a kill", Kinds.CountingDuringKills),
     ];
 
     private static readonly Origin Factories = new()

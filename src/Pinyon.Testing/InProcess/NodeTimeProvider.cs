@@ -17,6 +17,9 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
 
     public bool IsFrozen => _thawed is not null;
 
+    /// <summary>When it was last resumed, as a timestamp.</summary>
+    public long ThawedAt { get; private set; } = long.MinValue;
+
     public override DateTimeOffset GetUtcNow() => world.GetUtcNow() + _ahead;
 
     public override long GetTimestamp() => world.GetTimestamp();
@@ -36,6 +39,7 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
     {
         TaskCompletionSource? thawed = _thawed;
         _thawed = null;
+        ThawedAt = world.GetTimestamp();
         while (TakeDue() is { } fire) fire();   // one that fires may dispose others
         thawed?.SetResult();
     }

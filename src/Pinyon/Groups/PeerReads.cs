@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
 using Pinyon.Entries;
+using Pinyon.Groups.Owned;
 using Pinyon.Loading;
 using Pinyon.Peers;
 using Pinyon.Peers.Batches;
@@ -22,6 +23,10 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
 
     /// <summary>The longest value that is copied among others.</summary>
     private const int LongestOfMany = 1 << 20;
+
+    /// <summary>How long a load goes on after its member has cancelled it. A node that was frozen finds many cancelled
+    /// requests for one key, and would start a load for each (P2).</summary>
+    private static readonly TimeSpan CancelDelay = TimeSpan.FromSeconds(1);
 
     /// <param name="group">The group.</param>
     /// <param name="view">The view by which this node answers.</param>
@@ -76,13 +81,10 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             // 3. Load what is missing. It is in memory then, and counted until it is sent.
             if (answer.Missing is { } missing)
             {
-                // All keys at once, so that a batch loader sees them together. It joins and starts loads of this node
-                // alone, so two members that each take the other for the owner cannot wait for each other (R1).
+                // A stand-in pings the owner now: if it noticed the loss seconds later, it would hide these loads.
+                if (request.Header.StandIn > 0) _ = StandIn.AskBeforeAsync(view, request).AsTask();
                 share.Dispose();
-                answer.Take(missing, await group.LoadAsync(
-                    [.. missing.Select(i => request.Items[i].Key)],
-                    TimeSpan.FromMilliseconds(Math.Min(request.Header.Wait, int.MaxValue)),
-                    cancellationToken));
+                answer.Take(missing, await LoadAsync(group, request, missing, cancellationToken));
                 share = await budget.EnterAsync(answer.Bytes, request.Patience, cancellationToken) ?? answer.Refuse();
             }
 
@@ -94,6 +96,20 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             share.Dispose();
             throw;
         }
+    }
+
+    // All keys at once, so that a batch loader sees them together. It joins and starts loads of this node alone, so two
+    // members that each take the other for the owner cannot wait for each other (R1).
+    private async ValueTask<LoadOutcome[]> LoadAsync(
+        GroupOwner group, PeerRequest request, List<int> places, CancellationToken cancellationToken)
+    {
+        using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, node.TimeProvider);
+        using CancellationTokenRegistration cancelled = cancellationToken.UnsafeRegister(
+            static source => ((CancellationTokenSource)source!).CancelAfter(CancelDelay), late);
+        return await group.LoadAsync(
+            [.. places.Select(place => request.Items[place].Key)],
+            TimeSpan.FromMilliseconds(Math.Min(request.Header.Wait, int.MaxValue)),
+            late.Token);
     }
 
     private PeerResult? LookUp(

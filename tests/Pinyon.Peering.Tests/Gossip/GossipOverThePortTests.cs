@@ -79,10 +79,16 @@ public sealed class GossipOverThePortTests
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
         GossipClient client = ClientWithoutTimeLimit();
         var to = new GossipPeer(one.Address);
+        byte[] good = Hello("pinyon");
+        byte[] older = [.. good[..2], 0, 0, .. good[4..]], newer = [.. good[..2], 9, 9, .. good[4..]];
+        byte[] lying = [0xFF, 0x7F, .. good[2..]];
 
-        await client.SendAsync(to, Hello("theirs"), afresh: false, Token);
-        await client.SendAsync(to, new byte[100], afresh: false, Token);
+        foreach (byte[] message in new[] { Hello("theirs"), new byte[100], older, newer, lying, good[..^1] })
+        {
+            await client.SendAsync(to, message, afresh: false, Token);
+        }
 
+        one.Membership.Statistics.Dropped.ShouldBe(6);
         one.Membership.Current.Members.Length.ShouldBe(1);
         one.Log.Lines.ShouldHaveSingleItem().ShouldContain("its sender belongs to another cluster");
     }

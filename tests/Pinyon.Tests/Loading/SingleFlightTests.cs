@@ -204,6 +204,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
             await leaving.CancelAsync();
 
             await Should.ThrowAsync<OperationCanceledException>(only);
+            for (int i = 0; i < 10; i++) _cluster.Time.Advance(TimeSpan.FromMilliseconds(100));   // for another node
             await cancelled.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
         }
 

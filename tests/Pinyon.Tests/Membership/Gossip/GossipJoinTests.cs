@@ -29,6 +29,7 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
 
         long took = world.RunUntil(() => world.Agree(), 30_000);
         world.Run(10_000);
+        world.Reads = true;
         long before = world.Bytes;
         world.Run(20_000);
         long each = (world.Bytes - before) / 20 / 1_000;

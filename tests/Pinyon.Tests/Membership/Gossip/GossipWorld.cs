@@ -32,8 +32,8 @@ internal sealed class GossipWorld(int seed)
     /// <summary>Whether a message passes from one member to another.</summary>
     public Func<SimulatedMember, SimulatedMember, bool> Passes { get; set; } = static (_, _) => true;
 
-    /// <summary>Whether members read the bytes of messages; a thousand of them take the messages as they are.</summary>
-    public bool Reads { get; init; } = true;
+    /// <summary>Whether members read the bytes of messages; a thousand that join take them as they are.</summary>
+    public bool Reads { get; set; } = true;
 
     public long Messages { get; private set; }
 
@@ -184,7 +184,7 @@ internal sealed class GossipWorld(int seed)
     private void Receive(SimulatedMember member, GossipMessage message, byte[] bytes) => Do(member, () =>
     {
         GossipMessage? read = message;
-        if (Reads) GossipCodec.Read(bytes, "test", out read).ShouldBe(GossipFault.None);
+        if (bytes.Length > 0) GossipCodec.Read(bytes, "test", out read).ShouldBe(GossipFault.None);
         Send(member, member.Node.Receive(read!, member.Clock(Now)));
     });
 }

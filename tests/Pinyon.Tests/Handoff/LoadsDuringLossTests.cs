@@ -1,0 +1,59 @@
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Loading;
+
+namespace Pinyon.Tests.Handoff;
+
+/// <summary>A key is loaded once at its owner and once at its stand-in, whatever the loss does to callers (P2).
+/// </summary>
+public sealed class LoadsDuringLossTests
+{
+    [Fact]
+    public void StandIn_ThatNoticesTheLossLate_KeepsWhatItHasLoaded()
+    {
+        var loader = new ScriptedLoader();
+        ChangingCluster.Run("abc", GroupOf(loader.LoadAsync), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.StopAsync('a');
+            await cluster.On('c').GetAsync(key);
+            await cluster.PassAsync(5_000);
+
+            await cluster.On('b').GetAsync(key);
+
+            loader.Calls.Count.ShouldBe(1);
+        });
+    }
+
+    [Fact]
+    public void Requests_ThatAMemberCancelsOneAfterTheOther_ShareOneLoad()
+    {
+        int calls = 0;
+        var origin = new TaskCompletionSource<LoadResult>();
+        ChangingCluster.Run("ab", GroupOf(LoadAsync), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            for (int i = 0; i < 3; i++)
+            {
+                using var limit = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), cluster.Time);
+                Task get = cluster.On('b').GetAsync(key, limit.Token).AsTask();
+                await cluster.PassAsync(20);
+                get.IsCanceled.ShouldBeTrue();
+            }
+
+            origin.SetResult(ScriptedLoader.Text("loaded"));
+            await cluster.PassAsync(10);
+
+            calls.ShouldBe(1);
+            cluster.KeptAt('a', key).ShouldBe("loaded");
+        });
+
+        ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)
+        {
+            calls++;
+            return new(origin.Task);
+        }
+    }
+
+    private static GroupOptions GroupOf(Loader loader) =>
+        ChangingCluster.Group() with { Loader = loader, LoadScheduler = new ImmediateScheduler() };
+}
