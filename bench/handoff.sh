@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # A node joins two others that are full, and leaves again, while clients read: what they notice, and how long it takes.
+# The group has an origin that does not answer, so that each load counts and fails its read.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly HTTP_BASE=20527 PEER_BASE=18946
 readonly KEYS=${KEYS:-1000000} VALUE_SIZE=${VALUE_SIZE:-100} RATE=${RATE:-1000} MEMORY=${MEMORY:-600MB}
-readonly WARMUP=2 WINDOW=${WINDOW:-${SECONDS_OF_READS:-4}}
+readonly WARMUP=2 WINDOW=${WINDOW:-4} ROUNDS=${ROUNDS:-3} ORIGIN=${ORIGIN-'http://127.0.0.1:1/{key}'}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 case "${1-}" in
@@ -13,6 +14,7 @@ case "${1-}" in
     *)
         echo "usage: [KEYS=$KEYS] [VALUE_SIZE=$VALUE_SIZE] [RATE=$RATE] [MEMORY=$MEMORY] bench/handoff.sh" >&2
         echo "reads are measured for WINDOW=$WINDOW seconds: before, from the join on, and from the leave on" >&2
+        echo "ROUNDS=$ROUNDS repeats the three; ORIGIN= measures a group without a loader" >&2
         echo "NATIVE=1 measures the executable that './build.sh native' makes" >&2
         exit 2
         ;;
@@ -25,6 +27,7 @@ server=(dotnet src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll)
 [[ -z ${NATIVE-} ]] || server=(artifacts/native/pinyon-server)
 scratch=$(mktemp -d)
 pids=()
+loads=0
 clean_up() {
     kill -KILL "${pids[@]}" 2>/dev/null || true
     rm -rf "$scratch"
@@ -32,54 +35,75 @@ clean_up() {
 trap clean_up EXIT
 
 start() {   # number of the node
-    "${server[@]}" --name "node$1" --http "$((HTTP_BASE + $1))" \
+    "${server[@]}" --name "node$1" --http "$((HTTP_BASE + $1))" --groups "default${ORIGIN:+=$ORIGIN}" \
         --peer-listen "$((PEER_BASE + $1))" --join "127.0.0.1:$((PEER_BASE + 1))" --memory "$MEMORY" \
         >"$scratch/node$1" 2>&1 &
     pids[$1]=$!
     until curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/healthz" >/dev/null; do sleep 0.05; done
 }
-load() {   # what to call it, seconds, more options
-    local name=$1 seconds=$2
-    shift 2
+load() {   # options
     dotnet bench/Pinyon.Load/bin/Release/net10.0/Pinyon.Load.dll --http \
         "http://127.0.0.1:$((HTTP_BASE + 1)),http://127.0.0.1:$((HTTP_BASE + 2))" \
-        --keys "$KEYS" --value-size "$VALUE_SIZE" --seconds "$seconds" --callers 16 "$@" >"$scratch/$name" 2>&1
-    echo "### $name"
-    grep -E '^(requests|items|latency|errors)' "$scratch/$name" || cat "$scratch/$name"
+        --keys "$KEYS" --value-size "$VALUE_SIZE" --callers 16 --reads 1 --rate "$RATE" "$@" >"$scratch/load" 2>&1
 }
 statistic() {   # number of the node, name
-    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\": [0-9]*" | head -1 | cut -d' ' -f2
+    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\": [0-9]*" | tail -1 | cut -d' ' -f2
 }
-milliseconds() { echo $(($(date +%s%N) / 1000000)); }
+total() {   # name, numbers of the nodes
+    local name=$1 sum=0 node
+    for node in "${@:2}"; do sum=$((sum + $(statistic "$node" "$name"))); done
+    echo "$sum"
+}
+seconds_of() {   # of the first or last line of some logs with a text: head or tail, text, logs
+    grep -h "$2" "${@:3}" | sort | "$1" -1 | awk -F '[: ]' '{ printf "%.3f", $1 * 3600 + $2 * 60 + $3 }'
+}
+speed() {   # logs of the nodes that have given slots
+    local took entries
+    took=$(awk "BEGIN { print $(seconds_of tail ' now: ' "$@") - $(seconds_of head Bringing "$@") }")
+    entries=$(grep -ho ' now: [0-9,]*' "$@" | tr -d , | awk '{ sum += $2 } END { print sum }')
+    awk "BEGIN { printf \"moved     %d entries in %.2f s: %d a second, %d MB/s\n\", \
+        $entries, $took, $entries / $took, $entries * $VALUE_SIZE / $took / 1e6 }"
+}
 
+before() { :; }
 join() {
+    local seen1 seen2
+    seen1=$(wc -l <"$scratch/node1") seen2=$(wc -l <"$scratch/node2")
     start 3
-    until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.2; done
+    until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.5; done
+    tail -n "+$((seen1 + 1))" "$scratch/node1" >"$scratch/join"
+    tail -n "+$((seen2 + 1))" "$scratch/node2" >>"$scratch/join"
+    speed "$scratch/join"
 }
 leave() {
+    loads=$((loads + $(statistic 3 loads)))
     kill -TERM "${pids[3]}"
     wait "${pids[3]}" || true
+    speed "$scratch/node3"
 }
 while_reading() {   # what to do when the reads begin to count
-    local gets running began took
+    local gets running
+    echo "### $1"
     gets=$(statistic 1 gets)
-    load "$1" "$WINDOW" --reads 1 --rate "$RATE" --warmup "$WARMUP" &
+    load --filled --warmup "$WARMUP" --seconds "$WINDOW" &
     running=$!
-
-    # Each run writes all keys first, and then reads.
-    while [[ $(statistic 1 gets) == "$gets" ]]; do sleep 0.1; done
+    while [[ $(statistic 1 gets) == "$gets" ]]; do
+        kill -0 "$running" 2>/dev/null || { cat "$scratch/load" "$scratch"/node[12] && exit 1; }
+        sleep 0.1
+    done
     sleep "$WARMUP"
-    began=$(milliseconds)
     "$1"
-    took=$(($(milliseconds) - began))
     wait "$running"
-    echo "the $1 took $took ms"
-    ((took <= WINDOW * 1000)) || echo "that is longer than WINDOW: the latencies cover only its start"
+    grep -E '^(items|latency|errors)' "$scratch/load" || cat "$scratch/load"
 }
 
 start 1
 start 2
-load before "$WINDOW" --reads 1 --rate "$RATE" --warmup "$WARMUP"
-while_reading join
-while_reading leave
-grep -h 'slots' "$scratch"/node[123]
+load --warmup 0 --seconds 1
+for ((round = 0; round < ROUNDS; round++)); do
+    while_reading before
+    while_reading join
+    sleep 5   # the first two remove what they have given away
+    while_reading leave
+    echo "after it  $(total entries 1 2) of $KEYS entries, $((loads + $(total loads 1 2))) loads"
+done

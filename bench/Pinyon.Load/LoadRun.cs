@@ -20,7 +20,7 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
         // 1. Connect to the servers and write every key.
         var values = new ValueText(options.ValueSize, new Random(options.Seed));
         await using ITarget target = TargetFor(values);
-        if (await FillAsync(target, cancellationToken) is { } error)
+        if (!options.Filled && await FillAsync(target, cancellationToken) is { } error)
         {
             return (null, $"The keys could not be written: {error}.");
         }

@@ -78,6 +78,11 @@ internal sealed class LoadCommand
     private readonly Option<int> _seed = Whole(
         "--seed", 0, int.MaxValue, 1, "Seed of the random numbers: the same seed draws the same keys and values");
 
+    private readonly Option<bool> _filled = new("--filled")
+    {
+        Description = "The keys are there from an earlier run: do not write them first",
+    };
+
     private readonly Option<bool> _verify = new("--verify")
     {
         Description = "Check that each value read is one that was written under its key; a wrong one exits with 1",
@@ -107,7 +112,7 @@ internal sealed class LoadCommand
             + "measured, or a value was wrong; 2: bad options.")
         {
             _http, _peer, _member, _secretFile, _loads, _callers, _rate, _seconds, _warmup, _keys, _valueSize,
-            _reads, _distribution, _batch, _seed, _verify, _pid, _json,
+            _reads, _distribution, _batch, _seed, _filled, _verify, _pid, _json,
         };
         Root.Subcommands.Add(HostileCommand.Make());
         Root.SetAction((parsed, cancellationToken) => run(Read(parsed), cancellationToken));
@@ -149,6 +154,7 @@ internal sealed class LoadCommand
         Distribution = parsed.GetValue(_distribution) == "zipf" ? KeyDistribution.Zipf : KeyDistribution.Uniform,
         Batch = parsed.GetValue(_batch),
         Seed = parsed.GetValue(_seed),
+        Filled = parsed.GetValue(_filled),
         Verify = parsed.GetValue(_verify),
         ProcessIds = parsed.GetValue(_pid) ?? [],
         JsonFile = parsed.GetValue(_json),

@@ -48,6 +48,8 @@ internal sealed record LoadOptions
 
     public required int Seed { get; init; }
 
+    public bool Filled { get; init; }
+
     public required bool Verify { get; init; }
 
     /// <summary>Processes whose CPU time is reported.</summary>
