@@ -6,14 +6,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly HTTP_BASE=20527 PEER_BASE=18946
 readonly KEYS=${KEYS:-1000000} VALUE_SIZE=${VALUE_SIZE:-100} RATE=${RATE:-1000} MEMORY=${MEMORY:-600MB}
-readonly WARMUP=2 WINDOW=${WINDOW:-4} ROUNDS=${ROUNDS:-3} ORIGIN=${ORIGIN-'http://127.0.0.1:1/{key}'}
+readonly WARMUP=2 WINDOW=${WINDOW:-12} ROUNDS=${ROUNDS:-3} ORIGIN=${ORIGIN-'http://127.0.0.1:1/{key}'}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 case "${1-}" in
     "") ;;
     *)
         echo "usage: [KEYS=$KEYS] [VALUE_SIZE=$VALUE_SIZE] [RATE=$RATE] [MEMORY=$MEMORY] bench/handoff.sh" >&2
-        echo "reads are measured for WINDOW=$WINDOW seconds: before, from the join on, and from the leave on" >&2
+        echo "reads are measured for WINDOW=$WINDOW seconds before the join and during it: make it as long" >&2
         echo "ROUNDS=$ROUNDS repeats the three; ORIGIN= measures a group without a loader" >&2
         echo "NATIVE=1 measures the executable that './build.sh native' makes" >&2
         exit 2
@@ -81,11 +81,11 @@ leave() {
     wait "${pids[3]}" || true
     speed "$scratch/node3"
 }
-while_reading() {   # what to do when the reads begin to count
+while_reading() {   # what to do when the reads begin to count, and for how many seconds they do
     local gets running
     echo "### $1"
     gets=$(statistic 1 gets)
-    load --filled --warmup "$WARMUP" --seconds "$WINDOW" &
+    load --filled --warmup "$WARMUP" --seconds "$2" &
     running=$!
     while [[ $(statistic 1 gets) == "$gets" ]]; do
         kill -0 "$running" 2>/dev/null || { cat "$scratch/load" "$scratch"/node[12] && exit 1; }
@@ -101,9 +101,9 @@ start 1
 start 2
 load --warmup 0 --seconds 1
 for ((round = 0; round < ROUNDS; round++)); do
-    while_reading before
-    while_reading join
+    while_reading before "$WINDOW"
+    while_reading join "$WINDOW"
     sleep 5   # the first two remove what they have given away
-    while_reading leave
+    while_reading leave 2
     echo "after it  $(total entries 1 2) of $KEYS entries, $((loads + $(total loads 1 2))) loads"
 done

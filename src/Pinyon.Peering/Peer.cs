@@ -94,10 +94,10 @@ internal sealed class Peer : IPeer
         }
     }
 
-    private static bool IsShort(IReadOnlyList<PeerItem> items, int maxBytes)
+    private static bool IsShort(PeerItem[] items, int maxBytes)
     {
         long bytes = 0;
-        for (int i = 0; i < items.Count && bytes <= maxBytes; i++)
+        for (int i = 0; i < items.Length && bytes <= maxBytes; i++)
         {
             PeerItem item = items[i];
             if (item.Stream is not null) return false;   // it is long
@@ -145,10 +145,10 @@ internal sealed class Peer : IPeer
 
     private void ThrowIfMiscounted(PeerRequest request, PeerReply reply)
     {
-        if (reply.Results.Count != request.Items.Count)
+        if (reply.Results.Length != request.Items.Length)
         {
             reply.Dispose();
-            throw PeerFailureText.WrongCount(_member, reply.Results.Count, request.Items.Count);
+            throw PeerFailureText.WrongCount(_member, reply.Results.Length, request.Items.Length);
         }
     }
 }

@@ -54,7 +54,8 @@ public sealed record PinyonNodeOptions
 
     /// <summary>
     /// How many bytes of entries a second this node brings to others when members change, 1,024 or more; 0, the
-    /// default: as many as one call at a time carries. Lower leaves more to clients, at the expense of longer changes.
+    /// default: no limit. Lower leaves more to clients, at the expense of longer changes. Slots that go to a member
+    /// that joins move at 32 MB a second or less for the first minute in any case.
     /// </summary>
     public long HandoffBytesPerSecond { get; init; }
 

@@ -216,7 +216,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         PeerReply reply = await Connect(_host, _transport).AskAsync(delete, Long, Token);
 
-        reply.Results.Count.ShouldBe(items.Length);
+        reply.Results.Length.ShouldBe(items.Length);
     }
 
     [Fact]
@@ -282,7 +282,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         PeerReply reply = await Connect(_host, _transport).AskAsync(revoke, Long, Token);
 
-        reply.Results.Count.ShouldBe(keys.Length);
+        reply.Results.Length.ShouldBe(keys.Length);
     }
 
     [Fact]
@@ -293,7 +293,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         PeerReply reply = await Connect(_heldHost, _transport).AskAsync(request, Long, Token);
 
-        reply.Results.Count.ShouldBe(keys.Length);
+        reply.Results.Length.ShouldBe(keys.Length);
         await ShouldBeEmptyAsync();
     }
 

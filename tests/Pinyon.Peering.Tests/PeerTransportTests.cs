@@ -41,7 +41,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         await AskAsync(peer, PeerRequests.Delete("c"u8));
         await AskAsync(peer, PeerRequests.Replicate("d"u8, version: 5));
 
-        _handler.Requests.Select(request => (request.Operation, request.Items.Count)).ShouldBe(
+        _handler.Requests.Select(request => (request.Operation, request.Items.Length)).ShouldBe(
         [
             (PeerOperation.Get, 1), (PeerOperation.Get, 2), (PeerOperation.Set, 1), (PeerOperation.Delete, 1),
             (PeerOperation.Replicate, 1),

@@ -20,7 +20,7 @@ internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, Ti
         public async ValueTask<PeerReply> AskAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
-            if (request.Operation is not PeerOperation.Get || request.Items.Count != 1)
+            if (request.Operation is not PeerOperation.Get || request.Items.Length != 1)
             {
                 return await inner.AskAsync(request, timeout, cancellationToken);
             }

@@ -80,11 +80,14 @@ internal static class Worlds
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
-    public static Scenario Of(int seed)
+    /// <param name="seed">The seed.</param>
+    /// <param name="kind">The name of a kind; null = the one that the seed chooses.</param>
+    public static Scenario Of(int seed, string? kind = null)
     {
         // Odd seeds have lanes, even ones single messages (Simulation): each kind gets both.
         var kinds = seed < FirstHybrid ? All : seed < FirstStorm ? Hybrid : Storms;
-        (string name, Func<Scenario, Scenario> make) = kinds[seed / 2 % kinds.Length];
+        (string name, Func<Scenario, Scenario> make) =
+            kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);
         var random = new Random(seed);
         var basis = new Scenario(name)
         {

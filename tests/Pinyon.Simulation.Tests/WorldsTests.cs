@@ -25,9 +25,10 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Theory]
-    [InlineData(20_740)]   // a node that had just started stood in, with a clock that was behind
-    [InlineData(21_557)]   // a stand-in answered with a value that had expired at its owner
-    public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed) => Simulation.Run(Worlds.Of(seed), seed);
+    [InlineData(20_740, "gossip and a kill during a join")]   // a new node stood in, with a clock that was behind
+    [InlineData(21_557, "expiring values")]   // a stand-in answered with a value that had expired at its owner
+    public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed, string kind) =>
+        Simulation.Run(Worlds.Of(seed, kind), seed);
 
     [Fact]
     public void World_OfEachKind_HasAMinuteAndEnoughOperationsAndFaults()

@@ -98,7 +98,7 @@ internal sealed class PeerTarget : ITarget
     private Outcome Judge(LoadRequest request, PeerReply reply)
     {
         int misses = 0;
-        for (int i = 0; i < reply.Results.Count; i++)
+        for (int i = 0; i < reply.Results.Length; i++)
         {
             PeerResult result = reply.Results[i];
             switch (result.Status)

@@ -126,7 +126,7 @@ internal sealed class BulkClient : IDisposable
     private static long LengthOf(PeerRequest request)
     {
         long bytes = 0;
-        for (int i = 0; i < request.Items.Count; i++)
+        for (int i = 0; i < request.Items.Length; i++)
         {
             PeerItem item = request.Items[i];
             bytes += item.Key.Bytes.Length + item.Length;

@@ -252,11 +252,11 @@ internal sealed class LaneClient
     {
         // The results keep slices of the message, and the input's buffer is used again.
         WireFault fault = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
-        int items = call.Request!.Items.Count;
+        int items = call.Request!.Items.Length;
         PeerException? end = fault is not WireFault.None
             ? Fault(PeerFailure.Broken, $"its answer cannot be read: {WireFaultText.Describe(fault)}")
-            : reply!.Results.Count != items
-                ? PeerFailureText.WrongCount(_member, reply.Results.Count, items)
+            : reply!.Results.Length != items
+                ? PeerFailureText.WrongCount(_member, reply.Results.Length, items)
                 : null;
         call.Settle(reply, end);
     }

@@ -55,9 +55,9 @@ internal sealed class InProcessPeer(
         try
         {
             PeerReply reply = await DeliverAsync(request, end.Token);
-            return reply.Results.Count == request.Items.Count
+            return reply.Results.Length == request.Items.Length
                 ? reply
-                : throw PeerFailureText.WrongCount(member, reply.Results.Count, request.Items.Count);
+                : throw PeerFailureText.WrongCount(member, reply.Results.Length, request.Items.Length);
         }
         catch (Exception fault) when (fault is not PeerException)
         {

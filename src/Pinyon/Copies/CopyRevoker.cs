@@ -34,7 +34,7 @@ internal sealed class CopyRevoker(
 
     /// <summary>Ends the copies of what is about to be written; the write is applied before the result is disposed.
     /// </summary>
-    public ValueTask<CopyWrite> BeginAsync(IReadOnlyList<PeerItem> items)
+    public ValueTask<CopyWrite> BeginAsync(PeerItem[] items)
     {
         var write = CopyWrite.Of(table, items, node.Time.Now);
         stamps.Raise(items);
@@ -72,7 +72,7 @@ internal sealed class CopyRevoker(
         return new ValueTask(Task.WhenAll(_underWay.Keys));
     }
 
-    private static PeerItem[] KeysOf(IReadOnlyList<PeerItem> items) =>
+    private static PeerItem[] KeysOf(PeerItem[] items) =>
         [.. items.Select(item => new PeerItem(item.Key))];
 
     private async Task EndAsync(CacheKey key)
@@ -91,7 +91,7 @@ internal sealed class CopyRevoker(
 
     // Each revocation names all keys, so that a holder that answers has none of them.
     private async ValueTask<CopyWrite> RevokeAsync(
-        CopyWrite write, IReadOnlyList<PeerItem> keys, CancellationToken cancellationToken)
+        CopyWrite write, PeerItem[] keys, CancellationToken cancellationToken)
     {
         try
         {
@@ -108,14 +108,14 @@ internal sealed class CopyRevoker(
     }
 
     private async Task RevokeAsync(
-        GrantedLease holder, IReadOnlyList<PeerItem> keys, CancellationToken cancellationToken)
+        GrantedLease holder, PeerItem[] keys, CancellationToken cancellationToken)
     {
         if (await IsToldAsync(holder, keys).WaitAsync(cancellationToken)) return;
         node.Counters.LeaseWaits.Add(1);
         await node.Time.UntilAsync(holder.Stop(), cancellationToken);
     }
 
-    private async Task<bool> IsToldAsync(GrantedLease holder, IReadOnlyList<PeerItem> keys)
+    private async Task<bool> IsToldAsync(GrantedLease holder, PeerItem[] keys)
     {
         if (holder.Link is not { IsClosed: false } link) return false;
 

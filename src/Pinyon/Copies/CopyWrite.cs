@@ -8,9 +8,9 @@ namespace Pinyon.Copies;
 internal readonly struct CopyWrite : IDisposable
 {
     private readonly CopyTable? _table;
-    private readonly IReadOnlyList<PeerItem>? _items;
+    private readonly PeerItem[]? _items;
 
-    private CopyWrite(CopyTable table, IReadOnlyList<PeerItem>? items, ulong holders)
+    private CopyWrite(CopyTable table, PeerItem[]? items, ulong holders)
     {
         _table = table;
         _items = items;
@@ -21,10 +21,10 @@ internal readonly struct CopyWrite : IDisposable
     public ulong Holders { get; }
 
     /// <summary>Begins a write of these keys.</summary>
-    public static CopyWrite Of(CopyTable table, IReadOnlyList<PeerItem> items, long now)
+    public static CopyWrite Of(CopyTable table, PeerItem[] items, long now)
     {
         ulong holders = 0;
-        for (int i = 0; i < items.Count; i++) holders |= table.BeginWrite(items[i].Key.Hash, now);
+        for (int i = 0; i < items.Length; i++) holders |= table.BeginWrite(items[i].Key.Hash, now);
         return new(table, items, holders);
     }
 
@@ -45,6 +45,6 @@ internal readonly struct CopyWrite : IDisposable
             return;
         }
 
-        for (int i = 0; i < _items.Count; i++) _table!.EndWrite(_items[i].Key.Hash, told);
+        for (int i = 0; i < _items.Length; i++) _table!.EndWrite(_items[i].Key.Hash, told);
     }
 }

@@ -98,7 +98,7 @@ internal sealed class GroupCopies : IAsyncDisposable
             return reply.Results[0].CopyFor > 0 ? lease : null;
         }
 
-        for (int i = 0; i < reply.Results.Count; i++)
+        for (int i = 0; i < reply.Results.Length; i++)
         {
             if (reply.Results[i] is { Status: PeerStatus.Found, CopyFor: > 0 } result)
             {
@@ -113,8 +113,8 @@ internal sealed class GroupCopies : IAsyncDisposable
     public void Revoke(PeerRequest request)
     {
         _stamps.Raise(request.Items);
-        if (request.Items.Count == 0) Cache.RevokeAll();
-        for (int i = 0; i < request.Items.Count; i++) Cache.Revoke(request.Items[i].Key.Entry, _node.Time.Now);
+        if (request.Items.Length == 0) Cache.RevokeAll();
+        for (int i = 0; i < request.Items.Length; i++) Cache.Revoke(request.Items[i].Key.Entry, _node.Time.Now);
     }
 
     // ── The owner's side: grants copies and names their holders. Revoking is the Revoker's.

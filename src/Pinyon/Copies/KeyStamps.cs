@@ -26,10 +26,10 @@ internal sealed class KeyStamps(EntryFloors floors)
         floors.Raises + Volatile.Read(ref _all) + Volatile.Read(ref (_keys ?? Allocate())[(ushort)key]);
 
     /// <param name="items">The keys that are about to change; none = all.</param>
-    public void Raise(IReadOnlyList<PeerItem> items)
+    public void Raise(PeerItem[] items)
     {
-        if (items.Count == 0) Interlocked.Increment(ref _all);
-        for (int i = 0; i < items.Count; i++) Raise(items[i].Key);
+        if (items.Length == 0) Interlocked.Increment(ref _all);
+        for (int i = 0; i < items.Length; i++) Raise(items[i].Key);
     }
 
     public void Raise(in CacheKey key)

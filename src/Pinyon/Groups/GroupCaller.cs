@@ -113,7 +113,7 @@ internal sealed class GroupCaller(
 
     /// <summary>Does one thing to many keys.</summary>
     public ValueTask<Answer[]> AskAsync(
-        PeerOperation operation, IReadOnlyList<PeerItem> items, CancellationToken cancellationToken)
+        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
         var call = new OwnerCall(views.Current, operation, items, NewDeadline());
         return node.Meter.Request(operation, Owner.Name, "_many") is { } watch

@@ -12,7 +12,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
 {
     public async ValueTask AnswerAsync(OwnerCall call, Batch<OwnerTarget> batch, CancellationToken cancellationToken)
     {
-        IReadOnlyList<PeerItem> items = call.ItemsAt(batch.Places);
+        PeerItem[] items = call.ItemsAt(batch.Places);
         var header = new PeerHeader(call.View.Ring, node.Clock.Now, batch.Target.Final, NotAfter: ulong.MaxValue)
         {
             StandIn = batch.Target.Rank,
@@ -62,7 +62,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
     }
 
     private async ValueTask<PeerResult[]> ReadAsync(
-        OwnerCall call, IReadOnlyList<PeerItem> items, CancellationToken cancellationToken)
+        OwnerCall call, PeerItem[] items, CancellationToken cancellationToken)
     {
         if (call.Opens && owner.Look(items[0].Key, PeerResult.LongestInMemory).State is EntryState.TooLong)
         {

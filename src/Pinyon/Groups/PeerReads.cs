@@ -40,15 +40,15 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
         GrantedLease? holder,
         CancellationToken cancellationToken)
     {
-        group.Counters.Gets.Add(request.Items.Count);
-        group.Counters.ServerRequests.Add(request.Items.Count);
-        var answer = new Answers(request.Items.Count);
+        group.Counters.Gets.Add(request.Items.Length);
+        group.Counters.ServerRequests.Add(request.Items.Length);
+        var answer = new Answers(request.Items.Length);
         BudgetShare share = BudgetShare.None;
         try
         {
             // 1. Look up what is here. What goes beyond a short message is counted before it is copied.
             (int full, int longest) = (MessageBudget.Free, PeerResult.LongestInMemory);
-            bool mayTakeMore = request.Items.Count > 1;
+            bool mayTakeMore = request.Items.Length > 1;
             while (answer.Next < answer.Results.Length)
             {
                 PeerResult? result = answer.Bytes > full

@@ -126,7 +126,7 @@ internal sealed class PeerService(
     private async ValueTask<(PeerResult[] Results, BudgetShare Share)> TellAsync(
         GroupOwner group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
-        var results = new PeerResult[request.Items.Count];
+        var results = new PeerResult[request.Items.Length];
         long bytes = 0;
         for (int i = 0; i < results.Length; i++)
         {

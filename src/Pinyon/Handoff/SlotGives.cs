@@ -218,7 +218,7 @@ internal sealed class SlotGives(
         Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
         SlotMove?[] offers = await Task.WhenAll(due.Select(pair => OfferAsync(pair.Key, pair.Value)));
-        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]);
+        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]) { Pace = new BackgroundPace(node) };
         if (moves.All.Count == 0) return WorkRound.Later;
         current.All = moves;
         using ITimer progress = moves.LogProgress(node);

@@ -30,6 +30,9 @@ internal sealed class SlotMoves
     /// <summary>One for each member.</summary>
     public IReadOnlyList<SlotMove> All { get; }
 
+    /// <summary>Of the passes over all groups; null if they are urgent.</summary>
+    public BackgroundPace? Pace { get; init; }
+
     /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
     public MemberLink? NextHolderOf(int slot) => _places[slot] is > 0 and var place ? All[place - 1].To : null;
 

@@ -13,7 +13,7 @@ namespace Pinyon.Peers;
 internal sealed record PeerReply(
     ulong Ring,
     ulong Clock,
-    IReadOnlyList<PeerResult> Results,
+    PeerResult[] Results,
     ulong Lease = 0,
     long LeaseTime = 0) : IDisposable
 {
@@ -31,7 +31,7 @@ internal sealed record PeerReply(
     public bool HasJoined => Ring != 0;
 
     /// <summary>Whether its first value is read in pieces.</summary>
-    public bool IsStreamed => Results.Count > 0 && Results[0].Stream is not null;
+    public bool IsStreamed => Results.Length > 0 && Results[0].Stream is not null;
 
     /// <summary>Reads the first value to its end, for a caller that wants its bytes.</summary>
     /// <exception cref="PeerException">The rest of it cannot be had.</exception>
@@ -45,6 +45,6 @@ internal sealed record PeerReply(
     public void Dispose()
     {
         Share.Dispose();
-        if (Results.Count > 0) Results[0].Stream?.Dispose();
+        if (Results.Length > 0) Results[0].Stream?.Dispose();
     }
 }

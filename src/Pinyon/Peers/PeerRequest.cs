@@ -9,7 +9,7 @@ internal sealed record PeerRequest(
     PeerOperation Operation,
     string Group,
     PeerHeader Header,
-    IReadOnlyList<PeerItem> Items)
+    PeerItem[] Items)
 {
     /// <summary>
     /// How often what has a limit may come late. Each refusal moves the limit, so two do unless clocks are set.

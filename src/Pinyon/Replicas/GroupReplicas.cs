@@ -186,7 +186,7 @@ internal sealed class GroupReplicas(
     }
 
     private async Task<Reception[]> SendAsync(
-        List<ReplicaWrite> writes, IReadOnlyList<PeerItem> items, bool mayWait, Deadline until)
+        List<ReplicaWrite> writes, PeerItem[] items, bool mayWait, Deadline until)
     {
         ClusterView view = views.Current;
         var builder = new BatchBuilder<MemberLink>([.. writes.Select(write => items[write.Place])]);

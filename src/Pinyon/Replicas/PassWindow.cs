@@ -1,12 +1,14 @@
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
+using Pinyon.Handoff;
 
 namespace Pinyon.Replicas;
 
 /// <summary>Cuts the keys that a pass has found for one member into calls, and bounds the bytes in flight.</summary>
 /// <param name="send">Sends one call. Does not throw.</param>
+/// <param name="pace">Null if the pass is urgent.</param>
 /// <param name="node">This node.</param>
-internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, NodeContext node)
+internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, BackgroundPace? pace, NodeContext node)
 {
     // Calls fit a lane. Calls of megabytes were several times slower, and their buffers caused full garbage collections
     // that delayed clients. The window is small, because replies to clients share the lane and the processors. Only a
@@ -42,8 +44,10 @@ internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, NodeContext no
         int first = 0;
         while (first < _found.Count)
         {
-            int count = CountOfCall(first, out long bytes);
+            bool isPaced = pace is { Applies: true };
+            int count = CountOfCall(first, isPaced ? BackgroundPace.EntriesPerCall : int.MaxValue, out long bytes);
             if (first + count == _found.Count && !isLast) break;
+            if (isPaced) await pace!.WaitAsync(count, bytes);
             while (_inFlight.Count > 0
                 && _bytesInFlight + bytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
             {
@@ -60,14 +64,14 @@ internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, NodeContext no
         _found.RemoveRange(0, first);
     }
 
-    private int CountOfCall(int first, out long bytes)
+    private int CountOfCall(int first, int most, out long bytes)
     {
         int count = 0;
         bytes = 0;
         foreach (ref readonly ReplicaWrite write in CollectionsMarshal.AsSpan(_found)[first..])
         {
             long more = Math.Max(write.Bytes, write.Key.Bytes.Length) + ItemBytes;
-            if (count > 0 && bytes + more > CallBytes) break;
+            if (count == most || (count > 0 && bytes + more > CallBytes)) break;
             bytes += more;
             count++;
         }

@@ -49,12 +49,12 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="PeerException">The replica did not answer in time.</exception>
     public async Task AskAsync(
-        IReadOnlyList<PeerItem> items, ArraySegment<PeerResult?> results, CancellationToken cancellationToken)
+        PeerItem[] items, ArraySegment<PeerResult?> results, CancellationToken cancellationToken)
     {
-        List<int> open = [.. Enumerable.Range(0, items.Count)];
+        List<int> open = [.. Enumerable.Range(0, items.Length)];
         for (int tries = 1; open.Count > 0 && tries <= PeerRequest.MaxLate; tries++)
         {
-            IReadOnlyList<PeerItem> sent = tries == 1 ? items : [.. open.Select(place => items[place])];
+            PeerItem[] sent = tries == 1 ? items : [.. open.Select(place => items[place])];
             PeerReply reply = await SendAsync(sent, Until, cancellationToken);
             int[] asked = [.. open];
             open.Clear();
@@ -108,13 +108,13 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         : Until;
 
     private ValueTask<PeerReply> SendAsync(
-        IReadOnlyList<PeerItem> items, Deadline until, CancellationToken cancellationToken)
+        PeerItem[] items, Deadline until, CancellationToken cancellationToken)
     {
         // It takes them however late they come, but not when its tombstones may be gone (R8).
         ulong now = node.Clock.Now;
         _notAfter = HybridClock.Add(Math.Max(now, _clock), TombstoneLife);
         var header = new PeerHeader(views.Current.Ring, now, Final: IsForHolder, _notAfter);
-        foreach (PeerItem item in items) Sent += item.Key.Bytes.Length + item.Length;
+        foreach (ref readonly PeerItem item in items.AsSpan()) Sent += item.Key.Bytes.Length + item.Length;
         var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
         return replica.AskAsync(request, until.Remaining, cancellationToken);
     }

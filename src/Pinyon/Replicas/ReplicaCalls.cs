@@ -65,7 +65,7 @@ internal sealed class ReplicaCalls(
 
     /// <summary>Sends a replica what a caller waits for.</summary>
     /// <returns>A result for each; null for one that was not answered in time.</returns>
-    public Task<PeerResult?[]> AskAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes, Deadline until) =>
+    public Task<PeerResult?[]> AskAsync(MemberLink replica, ReplicaWrite[] writes, Deadline until) =>
         AskAsync(replica, writes, isLate: false, until.Remaining, pace: null, CancellationToken.None);
 
     /// <inheritdoc/>
@@ -120,13 +120,21 @@ internal sealed class ReplicaCalls(
 
         async Task<ReplicaWrite[]> SendPartAsync(bool isForHolder)
         {
-            ReplicaWrite[] sent = [.. writes.Where(write => write.IsForHolder == isForHolder && IsFor(replica, write))];
+            ReplicaWrite[] sent = PartOf(writes, replica, isForHolder);
             if (sent.Length == 0) return [];
             PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, pace, _ended.Token);
             if (!Array.Exists(results, IsMissed)) return [];
             if (isForHolder && replica.State is not LinkState.Down) await views.DelayAsync(RedirectPause);
             return [.. sent.Where((write, i) => IsMissed(results[i]) && !TryFollow(replica, write, results[i]))];
         }
+    }
+
+    // Mostly it is all of them or none, and a pass has millions.
+    private ReplicaWrite[] PartOf(IReadOnlyList<ReplicaWrite> writes, MemberLink replica, bool isForHolder)
+    {
+        Predicate<ReplicaWrite> isSent = write => write.IsForHolder == isForHolder && IsFor(replica, write);
+        ReplicaWrite[] all = writes as ReplicaWrite[] ?? [.. writes];
+        return Array.TrueForAll(all, isSent) ? all : Array.FindAll(all, isSent);
     }
 
     // The owner may have given the slot away, and end in a moment: the write goes where the slot has gone. If that
@@ -176,13 +184,13 @@ internal sealed class ReplicaCalls(
     /// <returns>A result for each; null for one that was not answered in time.</returns>
     private async Task<PeerResult?[]> AskAsync(
         MemberLink replica,
-        IReadOnlyList<ReplicaWrite> writes,
+        ReplicaWrite[] writes,
         bool isLate,
         TimeSpan timeout,
         Pace? pace,
         CancellationToken cancellationToken)
     {
-        var results = new PeerResult?[writes.Count];
+        var results = new PeerResult?[writes.Length];
         if (replica.State is LinkState.Down) return results;   // do not read what cannot be sent
         var call = new ReplicaCall(options.Name, replica, views, node)
         {
@@ -192,15 +200,15 @@ internal sealed class ReplicaCalls(
         };
         try
         {
-            for (int next = 0; next < writes.Count;)
+            for (int next = 0; next < writes.Length;)
             {
                 if (isLate) call.Until = Deadline.After(timeout, node.TimeProvider);
                 long sent = call.Sent;
-                List<PeerItem> items = ReadFrom(writes, next);
-                if (items.Count > 0)
+                PeerItem[] items = ReadFrom(writes.AsSpan(next));
+                if (items.Length > 0)
                 {
-                    await call.AskAsync(items, new(results, next, items.Count), cancellationToken);
-                    next += items.Count;
+                    await call.AskAsync(items, new(results, next, items.Length), cancellationToken);
+                    next += items.Length;
                 }
                 else
                 {
@@ -235,7 +243,7 @@ internal sealed class ReplicaCalls(
     }
 
     /// <summary>An owner is back and has what was written in its place: it is the only one to keep it again.</summary>
-    private void HandOver(MemberLink owner, IReadOnlyList<ReplicaWrite> writes, PeerResult?[] results)
+    private void HandOver(MemberLink owner, ReplicaWrite[] writes, PeerResult?[] results)
     {
         ClusterView view = views.Current;
         for (int i = 0; i < results.Length; i++)
@@ -251,16 +259,17 @@ internal sealed class ReplicaCalls(
     }
 
     /// <summary>The entries of one call, up to the first long value; none: the next one is long.</summary>
-    private List<PeerItem> ReadFrom(IReadOnlyList<ReplicaWrite> writes, int next)
+    private PeerItem[] ReadFrom(ReadOnlySpan<ReplicaWrite> writes)
     {
-        List<PeerItem> items = new(Math.Min(writes.Count - next, UsualItems));
-        for (long bytes = 0; next < writes.Count && bytes < FullCall; next++)
+        var items = new PeerItem[Math.Min(writes.Length, UsualItems)];
+        int count = 0;
+        for (long bytes = 0; count < writes.Length && bytes < FullCall; count++)
         {
-            if (entries.Read(writes[next]) is not { } item) break;
-            items.Add(item);
-            bytes += item.Key.Bytes.Length + item.Value.Length;
+            if (count == items.Length) Array.Resize(ref items, Math.Min(writes.Length, 2 * count));
+            if (!entries.TryRead(writes[count], out items[count])) break;
+            bytes += items[count].Key.Bytes.Length + items[count].Value.Length;
         }
 
-        return items;
+        return count == items.Length ? items : items[..count];
     }
 }

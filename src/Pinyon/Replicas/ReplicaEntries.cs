@@ -33,20 +33,16 @@ internal sealed class ReplicaEntries(
     // removal of the holder before then was of this key. If the floor is higher, the entry is read and sent again.
 
     /// <summary>What a replica must have of a key: what is here, or the knowledge that nothing is.</summary>
-    /// <returns>Null: the value is long, and has to be opened.</returns>
-    public PeerItem? Read(in ReplicaWrite write)
+    /// <returns>False if the value is long, and has to be opened.</returns>
+    public bool TryRead(in ReplicaWrite write, out PeerItem item)
     {
-        if (write.IsRemoval) return NothingOf(write);
         ulong knownUntil = KnownUntil(write);
-        byte[]? stored = reader.ReadStored(write.Key, out EntryInfo info, PeerResult.LongestInMemory);
-        if (stored is null && info.Length > PeerResult.LongestInMemory) return null;
-        return stored is not null && Counts(write.Key, info, stored)
-            ? ItemOf(write, stored, info) with
-            {
-                Value = stored.AsMemory(info.Mark ? EntryPrefix.Read(stored).Length : 0),
-                Expected = knownUntil,
-            }
+        EntryInfo info = default;
+        byte[]? stored = write.IsRemoval ? null : reader.ReadStored(write.Key, out info, PeerResult.LongestInMemory);
+        item = stored is not null && Counts(write.Key, info, stored)
+            ? ItemOf(write, stored, info, knownUntil)
             : NothingOf(write);
+        return info.Length <= PeerResult.LongestInMemory;
     }
 
     /// <summary>Same, with a value that is read where it lies; waits while too many others are.</summary>
@@ -58,7 +54,7 @@ internal sealed class ReplicaEntries(
         if (await longReads.LendAsync(write.Key, patience, cancellationToken) is not { } lent) return null;
         if (Counts(write.Key, lent.Info, lent.Prefix))
         {
-            return ItemOf(write, lent.Prefix, lent.Info) with { Stream = lent.Stream, Expected = knownUntil };
+            return ItemOf(write, lent.Prefix, lent.Info, knownUntil) with { Value = default, Stream = lent.Stream };
         }
 
         lent.Stream?.Dispose();
@@ -114,9 +110,10 @@ internal sealed class ReplicaEntries(
     {
         PeerState state = item.State!;
         isNews = false;
-        if (clock.Now > notAfter || !clock.IsCredible(state.Version))
+        ulong now = clock.Now;
+        if (now > notAfter || (state.Version > now && !clock.IsCredible(state.Version)))
         {
-            return new PeerResult(PeerStatus.Late, Version: clock.Now);
+            return new PeerResult(PeerStatus.Late, Version: now);
         }
 
         // A removal is news only once: two members that both hold a slot would send it back and forth.
@@ -164,13 +161,13 @@ internal sealed class ReplicaEntries(
     private bool Counts(in CacheKey key, in EntryInfo info, byte[] prefix) => info.Version != 0
         && !floors.Hides(info.Version, key.Slot, info.Mark ? EntryPrefix.Read(prefix).Tags : default);
 
-    // All but the value.
-    private PeerItem ItemOf(in ReplicaWrite write, byte[] stored, in EntryInfo info)
+    private PeerItem ItemOf(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
     {
         EntryPrefix prefix = info.Mark ? EntryPrefix.Read(stored) : default;
-        long now = time.Now;
+        long now = info.Mark || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
-        return new PeerItem(write.Key, Flags: info.Flags, TimeToLive: EntryTimes.Remaining(expiresAt, now))
+        ReadOnlyMemory<byte> value = stored.AsMemory(info.Mark ? prefix.Length : 0);
+        return new PeerItem(write.Key, value, info.Flags, EntryTimes.Remaining(expiresAt, now), Expected: knownUntil)
         {
             TimeToIdle = info.Idle,
             Tags = prefix.Tags.IsEmpty ? default : TagList.ToItems(prefix.Tags),

@@ -42,8 +42,9 @@ internal sealed class ReplicaIntake(
         if (replicas.HasLoader && !entries.SettleProvisional(item)) return new PeerResult(PeerStatus.Stored);
 
         // If this node holds the slot, it has made removals that the sender cannot know.
-        PeerItem incoming = view.IsMine(slot) ? item with { Expected = 0 } : item;
-        PeerResult result = entries.Take(incoming, request.Header.NotAfter, received, out bool isNews);
+        PeerResult result = view.IsMine(slot)
+            ? entries.Take(item with { Expected = 0 }, request.Header.NotAfter, received, out bool isNews)
+            : entries.Take(item, request.Header.NotAfter, received, out isNews);
         if (isNews) Forward(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
         if (IsForHolder(request) && !Takes(request, views.Current, slot))
         {

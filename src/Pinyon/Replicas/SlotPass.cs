@@ -17,7 +17,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     //
     // The keys that are read most go first: if time runs out, they are there.
 
-    private const int KeysPerStep = 4_096;
+    private const int KeysPerStep = 512;
     private const int MostHottest = 4_096;
 
     /// <summary>How often a member is asked again that has no room, or has yet to see the change.</summary>
@@ -50,7 +50,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     public async Task BringAsync(SlotMoves moves)
     {
         var windows = moves.All.ToDictionary(
-            move => move.To, move => new PassWindow(writes => BringAsync(move, writes, moves), node));
+            move => move.To, move => new PassWindow(writes => BringAsync(move, writes, moves), moves.Pace, node));
         var found = new Found(moves, windows);
         FindHottest(found);
         ulong position = 0;

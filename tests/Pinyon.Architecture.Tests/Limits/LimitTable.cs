@@ -285,6 +285,16 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Entries of a handoff that a member has not answered",
+            Bound = "{PassWindow.WindowBytes:bytes} for each group, "
+                + "{PassWindow.WindowBytesWhileLeaving:bytes} in a leave",
+            Time = "{ReplicaCalls.CatchUpTime} for a call",
+            WhenFull = "The pass waits",
+            Shown = ["node.handoff.bytes"],
+            Test = "HandoffPaceTests.Pass_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
+        },
+        new()
+        {
             Resource = "Members whose absence is remembered",
             Bound = "{Absences.MostAbsent}",
             Time = "Until {Absences.ReturnTime:ms} after their return",

@@ -50,7 +50,7 @@ public sealed class LaneInVirtualTimeTests
     {
         PeerReply reply = await world.AskAsync(PeerOperation.Load, 20_000);
 
-        reply.Results.Count.ShouldBe(1);
+        reply.Results.Length.ShouldBe(1);
         _time.Elapsed.ShouldBe(TimeSpan.FromMilliseconds(20_040));
     });
 
@@ -77,7 +77,7 @@ public sealed class LaneInVirtualTimeTests
             await Task.Delay(TimeSpan.FromSeconds(5), _time);
             clock.Thaw();
 
-            (await asked).Results.Count.ShouldBe(1);
+            (await asked).Results.Length.ShouldBe(1);
         }, clock);
     }
 

@@ -100,7 +100,7 @@ public sealed class PeerLaneTests : IAsyncLifetime
         fault.WasOfReply.ShouldBeTrue();
 
         _handler.Padding = 0;
-        (await AskAsync(peer, "k")).Results.Count.ShouldBe(1);
+        (await AskAsync(peer, "k")).Results.Length.ShouldBe(1);
     }
 
     [Fact]

@@ -32,7 +32,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         PeerReply reply = AskAtOnce(request, count: 200);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
-        reply.Results.Count.ShouldBe(200);
+        reply.Results.Length.ShouldBe(200);
         allocated.ShouldBeLessThan(2 * Large);
     }
 

@@ -1,4 +1,7 @@
+using Pinyon.Handoff;
 using Pinyon.Peers;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.Handoff;
 
@@ -32,6 +35,59 @@ public sealed class HandoffPaceTests
         });
 
     [Fact]
+    public void Join_TakesItsTime_AndALeaveDoesNot() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('a', key, "short");
+            }
+
+            cluster.Start("c", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(400);
+            cluster['a'].Statistics.Handoff.Entries.ShouldBeInRange(3_000, 9_000);
+            await cluster.PassAsync(10_000);
+
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(100);
+            leave.IsCompletedSuccessfully.ShouldBeTrue();
+        });
+
+    [Fact]
+    public void BackgroundPace_AfterAMinute_Ends()
+    {
+        var time = new ManualTimeProvider();
+        var pace = new BackgroundPace(Links.NodeAt(time));
+        pace.Applies.ShouldBeTrue();
+
+        time.Advance(TimeSpan.FromMinutes(1));
+
+        pace.Applies.ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Pass_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value + Value + Value + Value);
+            (long bytes, var answer) = (0, new TaskCompletionSource());
+            cluster.Transport.BeforeDelivery = (to, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                if (to.Name == "a") bytes += request.Items.Sum(item => item.Length);
+                return new(answer.Task);
+            };
+
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(500);
+
+            bytes.ShouldBeInRange(1 << 20, 2 << 20);
+            answer.SetResult();
+            await leave;
+        });
+
+    [Fact]
     public void Leave_WhoseConnectionBreaks_GoesOnWhereItWas() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
@@ -41,7 +97,7 @@ public sealed class HandoffPaceTests
             {
                 if (request.Operation is not PeerOperation.Replicate) return default;
                 if (++calls == 2) throw new PeerException(PeerFailure.Unreachable, "The connection was reset.");
-                arrived += request.Items.Count;
+                arrived += request.Items.Length;
                 return default;
             };
 

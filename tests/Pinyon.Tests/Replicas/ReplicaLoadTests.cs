@@ -109,7 +109,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         {
             if (request.Operation is not PeerOperation.Replicate) return ValueTask.CompletedTask;
             longest = Math.Max(longest, request.Items.Sum(item => (long)item.Key.Bytes.Length));
-            sent += request.Items.Count;
+            sent += request.Items.Length;
             if (sent == keys.Length) all.TrySetResult();
             return ValueTask.CompletedTask;
         };

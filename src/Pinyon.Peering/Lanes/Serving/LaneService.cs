@@ -295,7 +295,7 @@ internal sealed class LaneService : IDisposable
     private static long LengthOf(PeerReply reply)
     {
         long bytes = 0;
-        for (int i = 0; i < reply.Results.Count; i++) bytes += reply.Results[i].Length;
+        for (int i = 0; i < reply.Results.Length; i++) bytes += reply.Results[i].Length;
         return bytes;
     }
 

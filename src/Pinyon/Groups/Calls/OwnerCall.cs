@@ -12,7 +12,7 @@ namespace Pinyon.Groups.Calls;
 /// <param name="Items">The keys.</param>
 /// <param name="Deadline">When all must be over.</param>
 internal sealed record OwnerCall(
-    ClusterView View, PeerOperation Operation, IReadOnlyList<PeerItem> Items, Deadline Deadline)
+    ClusterView View, PeerOperation Operation, PeerItem[] Items, Deadline Deadline)
 {
     // A peer may know of a member before this node does, so an owner that is unknown here, or known at another address,
     // is believed. That gives a peer that lies no power over the data: it was asked itself, and whatever the member
@@ -34,7 +34,7 @@ internal sealed record OwnerCall(
     public ClusterView View { get; set; } = View;
 
     /// <summary>One for each item.</summary>
-    public Answer[] Answers { get; } = new Answer[Items.Count];
+    public Answer[] Answers { get; } = new Answer[Items.Length];
 
     /// <summary>
     /// For each item the first error, if it was sent again: should it fail in the end, that is the reason, and the
@@ -57,7 +57,7 @@ internal sealed record OwnerCall(
         get
         {
             long bytes = 0;
-            for (int i = 0; i < Items.Count && bytes <= PeerResult.LongestInMemory; i++)
+            for (int i = 0; i < Items.Length && bytes <= PeerResult.LongestInMemory; i++)
             {
                 if (Operation.DependsOnEntry(Items[i])) return false;
                 bytes += Items[i].Length;
@@ -70,8 +70,8 @@ internal sealed record OwnerCall(
     public bool IsFound(int place) =>
         Answers[place] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };
 
-    public IReadOnlyList<PeerItem> ItemsAt(IReadOnlyList<int> places) =>
-        places.Count == Items.Count ? Items : [.. places.Select(place => Items[place])];
+    public PeerItem[] ItemsAt(IReadOnlyList<int> places) =>
+        places.Count == Items.Length ? Items : [.. places.Select(place => Items[place])];
 
     /// <summary>Who is asked for an item: its owner, or while that is down a member that stands in (R6).</summary>
     public OwnerTarget TargetOf(int place)
@@ -87,10 +87,10 @@ internal sealed record OwnerCall(
     /// <param name="targetOf">The target of the item at a place; null = nothing is to be sent for it.</param>
     public List<Batch<OwnerTarget>> Batches(Func<int, OwnerTarget?> targetOf)
     {
-        if (Items.Count == 1) return targetOf(0) is { } target ? [Only(target)] : [];
+        if (Items.Length == 1) return targetOf(0) is { } target ? [Only(target)] : [];
 
         var batches = new BatchBuilder<OwnerTarget>(Items);
-        for (int place = 0; place < Items.Count; place++)
+        for (int place = 0; place < Items.Length; place++)
         {
             if (targetOf(place) is { } target) batches.Add(target, place);
         }

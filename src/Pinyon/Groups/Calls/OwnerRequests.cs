@@ -177,7 +177,7 @@ internal sealed class OwnerRequests(
 
     private void CountReads(PeerReply reply)
     {
-        for (int i = 0; i < reply.Results.Count; i++)
+        for (int i = 0; i < reply.Results.Length; i++)
         {
             switch (reply.Results[i].Status)
             {

@@ -47,7 +47,7 @@ internal sealed class GroupWrites(
     {
         // 1. Mine? Each item passes the gate of its slot, or is moved.
         if (request.Header is { StandIn: > 0, Final: false }) await StandIn.AskBeforeAsync(views.Current, request);
-        var results = new PeerResult[request.Items.Count];
+        var results = new PeerResult[request.Items.Length];
         int[] epochs = Enter(request, results, out bool isAnyMine);
         if (!isAnyMine) return results;
         try

@@ -4,7 +4,7 @@ namespace Pinyon.Peers.Batches;
 
 /// <summary>Sorts the items of a request by target: one batch for each, or several if one call would be too large.
 /// </summary>
-internal sealed class BatchBuilder<TTarget>(IReadOnlyList<PeerItem> items)
+internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     where TTarget : notnull
 {
     /// <summary>Most items of one call; peers accept more.</summary>
