@@ -13,7 +13,7 @@ case "${1-}" in
     "") ;;
     *)
         echo "usage: [KEYS=$KEYS] [VALUE_SIZE=$VALUE_SIZE] [RATE=$RATE] [MEMORY=$MEMORY] bench/handoff.sh" >&2
-        echo "reads are measured for WINDOW=$WINDOW seconds before the join and during it: make it as long" >&2
+        echo "reads are measured for WINDOW=$WINDOW seconds before and during the join; set it to its duration" >&2
         echo "ROUNDS=$ROUNDS repeats the three; ORIGIN= measures a group without a loader" >&2
         echo "NATIVE=1 measures the executable that './build.sh native' makes" >&2
         exit 2

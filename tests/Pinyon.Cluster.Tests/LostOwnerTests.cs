@@ -44,6 +44,7 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
         foreach (string key in keys) await SetAsync(key);
         for (int round = 0; round < 100 || !await HasCopiesAsync(cluster, cluster.Nodes[2]); round++)
         {
+            round.ShouldBeLessThan(2_000, "no copy was made");
             await Task.WhenAll(cluster.Nodes.SelectMany(node => keys.Select(key => cluster.GetAsync(node, key))));
         }
 

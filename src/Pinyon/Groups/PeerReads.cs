@@ -81,8 +81,7 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             // 3. Load what is missing. It is in memory then, and counted until it is sent.
             if (answer.Missing is { } missing)
             {
-                // A stand-in pings the owner now: if it noticed the loss seconds later, it would hide these loads.
-                if (request.Header.StandIn > 0) _ = StandIn.AskBeforeAsync(view, request).AsTask();
+                if (request.Header.StandIn > 0) StandIn.PingBefore(view, request);
                 share.Dispose();
                 answer.Take(missing, await LoadAsync(group, request, missing, cancellationToken));
                 share = await budget.EnterAsync(answer.Bytes, request.Patience, cancellationToken) ?? answer.Refuse();

@@ -153,7 +153,7 @@ internal sealed class SlotGives(
         else if ((after.Mine - after.Owned - before.Mine).IsEmpty
             && (!node.IsLeaving || (after.Mine & before.States.In(SlotState.Awaited)).IsEmpty))
         {
-            return;   // it got no slot that has to go on
+            return;   // it has received no slot that it must pass on
         }
 
         Wake();
@@ -254,8 +254,8 @@ internal sealed class SlotGives(
         return _past with { Entries = _past.Entries + entries, Bytes = _past.Bytes + bytes };
     }
 
-    // An awaited slot without a holder is this node's in a moment. An empty node waits too, but briefly: it accepts
-    // writes for as long as it holds a slot.
+    // Awaited slots whose holder is lost count too: this node will soon hold them. An empty node waits, for a second at
+    // most, because it accepts writes for the slots that it holds.
     private bool IsOwing(TimeSpan waited)
     {
         ClusterView view = views.Current;

@@ -30,7 +30,7 @@ internal sealed class SlotMoves
     /// <summary>One for each member.</summary>
     public IReadOnlyList<SlotMove> All { get; }
 
-    /// <summary>Of the passes over all groups; null if they are urgent.</summary>
+    /// <summary>Slows the passes over all groups; null for full speed.</summary>
     public BackgroundPace? Pace { get; init; }
 
     /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>

@@ -6,7 +6,7 @@ namespace Pinyon.Replicas;
 
 /// <summary>Cuts the keys that a pass has found for one member into calls, and bounds the bytes in flight.</summary>
 /// <param name="send">Sends one call. Does not throw.</param>
-/// <param name="pace">Null if the pass is urgent.</param>
+/// <param name="pace">Null for full speed.</param>
 /// <param name="node">This node.</param>
 internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, BackgroundPace? pace, NodeContext node)
 {

@@ -129,7 +129,7 @@ internal sealed class ReplicaCalls(
         }
     }
 
-    // Mostly it is all of them or none, and a pass has millions.
+    // Avoids a copy when all writes match, which is usual in a pass.
     private ReplicaWrite[] PartOf(IReadOnlyList<ReplicaWrite> writes, MemberLink replica, bool isForHolder)
     {
         Predicate<ReplicaWrite> isSent = write => write.IsForHolder == isForHolder && IsFor(replica, write);

@@ -164,7 +164,7 @@ internal sealed class ReplicaEntries(
     private PeerItem ItemOf(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
     {
         EntryPrefix prefix = info.Mark ? EntryPrefix.Read(stored) : default;
-        long now = info.Mark || info.ExpiresAt != 0 ? time.Now : 0;
+        long now = info.Mark || info.ExpiresAt != 0 ? time.Now : 0;   // most entries never expire
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.Mark ? prefix.Length : 0);
         return new PeerItem(write.Key, value, info.Flags, EntryTimes.Remaining(expiresAt, now), Expected: knownUntil)

@@ -291,7 +291,7 @@ internal static class LimitTable
             Time = "{ReplicaCalls.CatchUpTime} for a call",
             WhenFull = "The pass waits",
             Shown = ["node.handoff.bytes"],
-            Test = "HandoffPaceTests.Pass_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
+            Test = "HandoffPaceTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
         },
         new()
         {

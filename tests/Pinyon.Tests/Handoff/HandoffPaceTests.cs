@@ -59,15 +59,16 @@ public sealed class HandoffPaceTests
     {
         var time = new ManualTimeProvider();
         var pace = new BackgroundPace(Links.NodeAt(time));
+        time.Advance(TimeSpan.FromSeconds(59));
         pace.Applies.ShouldBeTrue();
 
-        time.Advance(TimeSpan.FromMinutes(1));
+        time.Advance(TimeSpan.FromSeconds(1));
 
         pace.Applies.ShouldBeFalse();
     }
 
     [Fact]
-    public void Pass_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
+    public void Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value + Value + Value + Value);

@@ -7,17 +7,24 @@ namespace Pinyon.Tests.Handoff;
 /// <summary>A killed member answers again before it has found the others, and asked them for its slots (R6).</summary>
 public sealed class StartingMemberTests
 {
+    /// <summary>Longer than the time limit of a request; a start may take 5 s.</summary>
+    private const int StartTime = 4_000;
+
+    private static CacheKey Key { get; } = ChangingCluster.KeyOf(("abc", 'b'));
+
     [Fact]
     public void SecondTake_WhileTheSlotsAreBeingGiven_CausesNoSecondPass() =>
         ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('a', ChangingCluster.KeyInOrder("ba"), "value");
+            bool hasMet = false;
             var closing = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
                 if (request.Operation is PeerOperation.Take && SlotTake.Of(request).Unheld is not null)
                 {
                     await closing.Task;
+                    hasMet |= !cluster['a'].View.States.In(SlotState.Given).IsEmpty;
                 }
                 else if (request.Operation is PeerOperation.Give && !SlotGive.Of(request).IsOffer)
                 {
@@ -30,14 +37,10 @@ public sealed class StartingMemberTests
             await cluster.ChangeAsync("ab");
             await cluster.PassAsync(10_000);
 
+            hasMet.ShouldBeTrue();
             cluster.ShouldBeSettled("ab");
             cluster['a'].View.Links[0].Missed.Forgotten.ShouldBe(0);
         });
-
-    /// <summary>Longer than the time limit of a request; a start may take 5 s.</summary>
-    private const int StartTime = 4_000;
-
-    private static CacheKey Key { get; } = ChangingCluster.KeyOf(("abc", 'b'));
 
     [Theory]
     [InlineData(true)]

@@ -24,10 +24,7 @@ internal static class StandIn
     /// <summary>Finds out which of the members before this node are down, if that is not known.</summary>
     public static async ValueTask AskBeforeAsync(ClusterView view, PeerRequest request)
     {
-        HashSet<MemberLink> unknown = [.. request.Items
-            .Where(item => view.StandsIn(item.Key.Slot, request.Header.StandIn))
-            .SelectMany(item => view.LinksBefore(item.Key.Slot))
-            .Where(link => link.State is not LinkState.Down)];
+        HashSet<MemberLink> unknown = NotDownBefore(view, request);
 
         // A node that has just started has no clock but its own, which may be behind the entry's version (R2).
         if (!view.Links.Any(static link => link.State is LinkState.Open))
@@ -36,6 +33,13 @@ internal static class StandIn
         }
 
         if (unknown.Count > 0) await Task.WhenAll(unknown.Select(link => link.AnswersAsync()));
+    }
+
+    /// <summary>The same for a load, which does not wait. If this node noticed the loss only seconds later, it would
+    /// hide what it has loaded before (<see cref="IViewObserver.Outdated"/>).</summary>
+    public static void PingBefore(ClusterView view, PeerRequest request)
+    {
+        foreach (MemberLink link in NotDownBefore(view, request)) _ = link.AnswersAsync();
     }
 
     /// <param name="view">The view by which this node answers.</param>
@@ -73,4 +77,9 @@ internal static class StandIn
 
         return false;
     }
+
+    private static HashSet<MemberLink> NotDownBefore(ClusterView view, PeerRequest request) => [.. request.Items
+        .Where(item => view.StandsIn(item.Key.Slot, request.Header.StandIn))
+        .SelectMany(item => view.LinksBefore(item.Key.Slot))
+        .Where(link => link.State is not LinkState.Down)];
 }
