@@ -9,8 +9,11 @@ namespace Pinyon.Handoff;
 internal sealed class BackgroundPace(NodeContext node)
 {
     // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. The holder
-    // answers for the slots until they have moved, so there is usually no hurry. There are two exceptions: a node that
-    // leaves loses what it has not brought in time, and spare replicas last only five minutes (SpareReplicas).
+    // answers for the slots until they have moved, so there is usually no hurry. The pace ends when there is:
+    //
+    //   this node leaves                    it loses what it has not brought in time
+    //   members change, or one is lost      the next handoff and the refill of replicas wait for this one
+    //   a minute has passed                 spare replicas last only five (SpareReplicas)
 
     /// <summary>A quarter of a millisecond of work.</summary>
     public const int EntriesPerCall = 64;
@@ -25,8 +28,12 @@ internal sealed class BackgroundPace(NodeContext node)
 
     private readonly Pace _pace = new(BytesPerSecond, node.TimeProvider);
     private readonly Deadline _until = Deadline.After(Longest, node.TimeProvider);
+    private volatile bool _isEnded;
 
-    public bool Applies => !node.IsLeaving && _until.Remaining > TimeSpan.Zero;
+    public bool Applies => !_isEnded && !node.IsLeaving && _until.Remaining > TimeSpan.Zero;
+
+    /// <summary>Lets the rest move at full speed.</summary>
+    public void End() => _isEnded = true;
 
     /// <summary>Waits for the turn of a call.</summary>
     public Task WaitAsync(int entries, long bytes) =>

@@ -147,6 +147,7 @@ internal sealed class SlotGives(
     {
         if (before.Members != after.Members)
         {
+            current.All?.Pace?.End();
             Restarted.Keep(after);
             _ = Given.ForgetAsync(after.States.In(SlotState.Given));
         }
@@ -162,6 +163,7 @@ internal sealed class SlotGives(
     void IViewObserver.Noticed(MemberLink link)
     {
         Restarted.Note(link);
+        if (link.State is LinkState.Down || !link.Missed.Owed.IsEmpty) current.All?.Pace?.End();
         if (link.State is LinkState.Down) _ = Given.ForgetLostAsync();
         if (link.CanTake || node.IsLeaving) Wake();
     }

@@ -38,13 +38,7 @@ public sealed class HandoffPaceTests
     public void Join_TakesItsTime_AndALeaveDoesNot() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
-            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))
-            {
-                await cluster.SetAsync('a', key, "short");
-            }
-
-            cluster.Start("c", "abc");
-            await cluster.ChangeAsync("abc");
+            await BeginJoinAsync(cluster);
             await cluster.PassAsync(400);
             cluster['a'].Statistics.Handoff.Entries.ShouldBeInRange(3_000, 9_000);
             await cluster.PassAsync(10_000);
@@ -52,6 +46,22 @@ public sealed class HandoffPaceTests
             Task leave = cluster['c'].LeaveAsync();
             await cluster.PassAsync(100);
             leave.IsCompletedSuccessfully.ShouldBeTrue();
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Join_WhileAnotherMemberIsLost_GoesOnAtFullSpeed(bool isOffTheList) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(200);
+
+            await cluster.StopAsync('b');
+            await (isOffTheList ? cluster.ChangeAsync("ac") : cluster['a'].PingAsync("b"));
+            await cluster.PassAsync(100);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
         });
 
     [Fact]
@@ -107,4 +117,16 @@ public sealed class HandoffPaceTests
             arrived.ShouldBe(Keys.Length);
             foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
         });
+
+    /// <summary>10,000 entries begin to move from `a` to `c`.</summary>
+    private static async Task BeginJoinAsync(ChangingCluster cluster)
+    {
+        foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))
+        {
+            await cluster.SetAsync('a', key, "short");
+        }
+
+        cluster.Start("c", "abc");
+        await cluster.ChangeAsync("abc");
+    }
 }
