@@ -46,8 +46,10 @@ load() {   # options
         "http://127.0.0.1:$((HTTP_BASE + 1)),http://127.0.0.1:$((HTTP_BASE + 2))" \
         --keys "$KEYS" --value-size "$VALUE_SIZE" --callers 16 --reads 1 --rate "$RATE" "$@" >"$scratch/load" 2>&1
 }
-statistic() {   # number of the node, name
-    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\": [0-9]*" | tail -1 | cut -d' ' -f2
+statistic() {   # number of the node, name; the first of that name, and for entries those of the store
+    local nth=1
+    [[ $2 != entries ]] || nth=2
+    curl -sf "http://127.0.0.1:$((HTTP_BASE + $1))/statz" | grep -o "\"$2\": [0-9]*" | sed -n "${nth}s/.* //p"
 }
 total() {   # name, numbers of the nodes
     local name=$1 sum=0 node

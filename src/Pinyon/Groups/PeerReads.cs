@@ -24,9 +24,14 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
     /// <summary>The longest value that is copied among others.</summary>
     private const int LongestOfMany = 1 << 20;
 
+    private const int MostDelayed = 4_096;
+
     /// <summary>How long a load goes on after its member has cancelled it. A node that was frozen finds many cancelled
     /// requests for one key, and would start a load for each (P2).</summary>
     private static readonly TimeSpan CancelDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>Keys whose loads go on in this way.</summary>
+    private int _delayed;
 
     /// <param name="group">The group.</param>
     /// <param name="view">The view by which this node answers.</param>
@@ -103,12 +108,26 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
         GroupOwner group, PeerRequest request, List<int> places, CancellationToken cancellationToken)
     {
         using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, node.TimeProvider);
-        using CancellationTokenRegistration cancelled = cancellationToken.UnsafeRegister(
-            static source => ((CancellationTokenSource)source!).CancelAfter(CancelDelay), late);
-        return await group.LoadAsync(
-            [.. places.Select(place => request.Items[place].Key)],
-            TimeSpan.FromMilliseconds(Math.Min(request.Header.Wait, int.MaxValue)),
-            late.Token);
+        int delayed = 0;
+        try
+        {
+            using CancellationTokenRegistration cancelled = cancellationToken.UnsafeRegister(_ => Cancel(), null);
+            return await group.LoadAsync(
+                [.. places.Select(place => request.Items[place].Key)],
+                TimeSpan.FromMilliseconds(Math.Min(request.Header.Wait, int.MaxValue)),
+                late.Token);
+        }
+        finally
+        {
+            if (delayed > 0) Interlocked.Add(ref _delayed, -delayed);
+        }
+
+        void Cancel()
+        {
+            delayed = places.Count;
+            if (Interlocked.Add(ref _delayed, delayed) <= MostDelayed) late.CancelAfter(CancelDelay);
+            else late.Cancel();
+        }
     }
 
     private PeerResult? LookUp(

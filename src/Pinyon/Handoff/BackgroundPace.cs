@@ -4,16 +4,20 @@ using Pinyon.Peers;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Slows a handoff down, so that it leaves the processors and lanes to clients.</summary>
+/// <summary>Slows the handoff of a join down, so that it leaves the processors and lanes to clients.</summary>
 /// <param name="node">This node.</param>
-internal sealed class BackgroundPace(NodeContext node)
+/// <param name="isJoin">Whether all receivers have just joined.</param>
+internal sealed class BackgroundPace(NodeContext node, Func<bool> isJoin)
 {
-    // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. The holder
-    // answers for the slots until they have moved, so there is usually no hurry. The pace ends when there is:
+    // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. In a join one
+    // member has all of a slot and answers for it until it has moved, so there is no hurry. There is in these cases:
     //
-    //   this node leaves                    it loses what it has not brought in time
-    //   members change, or one is lost      the next handoff and the refill of replicas wait for this one
-    //   a minute has passed                 spare replicas last only five (SpareReplicas)
+    //   this node leaves                      it loses what it has not brought in time
+    //   the receiver was killed or cut off    two members may answer for the slot, or an entry has only one copy
+    //   members change, or one is lost        the next handoff and the refill of replicas wait for this one
+    //   a minute has passed                   spare replicas last only five (SpareReplicas)
+
+    public static readonly TimeSpan Longest = TimeSpan.FromMinutes(1);
 
     /// <summary>A quarter of a millisecond of work.</summary>
     public const int EntriesPerCall = 64;
@@ -24,13 +28,11 @@ internal sealed class BackgroundPace(NodeContext node)
     /// <summary>15,000 short entries a second, or 28 MB of entries of 10 KB.</summary>
     private const long BytesPerSecond = 32 << 20;
 
-    private static readonly TimeSpan Longest = TimeSpan.FromMinutes(1);
-
     private readonly Pace _pace = new(BytesPerSecond, node.TimeProvider);
     private readonly Deadline _until = Deadline.After(Longest, node.TimeProvider);
     private volatile bool _isEnded;
 
-    public bool Applies => !_isEnded && !node.IsLeaving && _until.Remaining > TimeSpan.Zero;
+    public bool Applies => !_isEnded && !node.IsLeaving && _until.Remaining > TimeSpan.Zero && isJoin();
 
     /// <summary>Lets the rest move at full speed.</summary>
     public void End() => _isEnded = true;

@@ -220,7 +220,8 @@ internal sealed class SlotGives(
         Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
         SlotMove?[] offers = await Task.WhenAll(due.Select(pair => OfferAsync(pair.Key, pair.Value)));
-        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]) { Pace = new BackgroundPace(node) };
+        var pace = PaceFor(due.Keys);
+        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]) { Pace = pace };
         if (moves.All.Count == 0) return WorkRound.Later;
         current.All = moves;
         using ITimer progress = moves.LogProgress(node);
@@ -232,6 +233,7 @@ internal sealed class SlotGives(
             }
 
             await Task.WhenAll(sources.Select(source => source.BringAsync(moves)));
+            pace.End();
             bool[] areGiven = await Task.WhenAll(moves.All.Select(move => GiveAsync(move, moves)));
             return areGiven.Contains(true) ? WorkRound.Again : WorkRound.Later;
         }
@@ -239,6 +241,14 @@ internal sealed class SlotGives(
         {
             End(moves);
         }
+    }
+
+    // A member that is new in the view may also be one that was taken for dead. One that has started says so at once.
+    private BackgroundPace PaceFor(IReadOnlyCollection<MemberLink> receivers)
+    {
+        var firstTake = Deadline.After(2 * Step, node.TimeProvider);
+        return new BackgroundPace(node, () => receivers.All(
+            link => link.IsJoining ? firstTake.Remaining > TimeSpan.Zero : Restarted.HasJustJoined(link)));
     }
 
     private void End(SlotMoves moves)

@@ -151,11 +151,12 @@ internal sealed class GroupReplicas(
     public void Dispose() => Calls.Dispose();
 
     // Writers still wait while a replica is far behind, so that it misses nothing, and while slots move, which ends
-    // only when nothing is on its way.
+    // only when nothing is on its way. They do not wait during the slow part of a join.
     private bool TrySendLater(ReplicaWrite write)
     {
         List<MemberLink> replicas = views.Current.OthersOf(write.Key.Slot, Count);
-        if (write.IsInstead || moves.All is not null || replicas.Exists(each => each.Missed.IsLong)) return false;
+        bool isMoving = moves.All is not (null or { Pace.Applies: true });
+        if (write.IsInstead || isMoving || replicas.Exists(each => each.Missed.IsLong)) return false;
         foreach (MemberLink replica in replicas) replica.Missed.Add(Calls, [write]);
         return true;
     }

@@ -145,6 +145,15 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Loads that go on after the member that asked for them has cancelled",
+            Bound = "{PeerReads.MostDelayed} keys",
+            Time = "{PeerReads.CancelDelay}",
+            WhenFull = "The next one is cancelled at once",
+            Shown = ["groups.*.localLoadErrors"],
+            Test = "LoadsDuringLossTests.Loads_ThatAMemberCancels_GoOnOnlyUpToALimit",
+        },
+        new()
+        {
             Resource = "Replies that the other side of a lane does not read",
             Bound = "{LaneService.MaxUnread:bytes}, and as much again of short ones",
             Time = "{LaneOutput.PieceTime} for each {LaneOutput.Piece:bytes}",

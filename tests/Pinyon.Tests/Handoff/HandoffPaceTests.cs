@@ -64,11 +64,49 @@ public sealed class HandoffPaceTests
             cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
         });
 
+    [Theory]
+    [InlineData("c")]
+    [InlineData("ac")]   // it was frozen, and has noticed nothing
+    public void Slots_ThatBothSidesOfASplitHold_MoveAtFullSpeed(string listOfOwner) =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.CutOffAsync('a', "c");
+            cluster.SetAt('a', "a");
+            if (listOfOwner != "ac") cluster.SetAt('c', listOfOwner);
+            await cluster.PassAsync(20_000);
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('a', key, "short");
+            }
+
+            cluster.SetLinks("a", "c", InProcessLink.Up);
+            cluster.SetAt('a', "ac");
+            if (listOfOwner != "ac") cluster.SetAt('c', "ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
+    public void Write_ThatItsOwnerAcknowledgesAlone_DoesNotWaitForReplicasDuringAJoin() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1) with { WaitsForReplicas = false }, async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(200);
+            cluster.Transport.BeforeDelivery = (to, _) => to.Name is "b" ? new(cluster.PassAsync(100)) : default;
+            TimeSpan start = cluster.Time.Elapsed;
+
+            await cluster.SetAsync('a', ChangingCluster.KeyInOrder("abc"), "at once");
+
+            cluster.Time.Elapsed.ShouldBe(start);
+            cluster['a'].Statistics.Handoff.SlotsLeaving.ShouldBePositive();
+        });
+
     [Fact]
     public void BackgroundPace_AfterAMinute_Ends()
     {
         var time = new ManualTimeProvider();
-        var pace = new BackgroundPace(Links.NodeAt(time));
+        var pace = new BackgroundPace(Links.NodeAt(time), isJoin: () => true);
         time.Advance(TimeSpan.FromSeconds(59));
         pace.Applies.ShouldBeTrue();
 
