@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly HTTP_BASE=20527 PEER_BASE=18946
 readonly KEYS=${KEYS:-1000000} VALUE_SIZE=${VALUE_SIZE:-100} RATE=${RATE:-1000} MEMORY=${MEMORY:-600MB}
-readonly WARMUP=2 WINDOW=${WINDOW:-12} ROUNDS=${ROUNDS:-3} ORIGIN=${ORIGIN-'http://127.0.0.1:1/{key}'}
+readonly WARMUP=2 WINDOW=${WINDOW:-13} ROUNDS=${ROUNDS:-3} ORIGIN=${ORIGIN-'http://127.0.0.1:1/{key}'}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 case "${1-}" in
@@ -78,7 +78,7 @@ join() {
     speed "$scratch/join"
 }
 leave() {
-    loads=$((loads + $(statistic 3 loads)))
+    loads=$((loads + $(statistic 3 loadsDeduplicated)))
     kill -TERM "${pids[3]}"
     wait "${pids[3]}" || true
     speed "$scratch/node3"
@@ -107,5 +107,5 @@ for ((round = 0; round < ROUNDS; round++)); do
     while_reading join "$WINDOW"
     sleep 5   # the first two remove what they have given away
     while_reading leave 2
-    echo "after it  $(total entries 1 2) of $KEYS entries, $((loads + $(total loads 1 2))) loads"
+    echo "after it  $(total entries 1 2) of $KEYS entries, $((loads + $(total loadsDeduplicated 1 2))) loader calls"
 done
