@@ -55,7 +55,7 @@ public sealed record PinyonNodeOptions
     /// <summary>
     /// How many bytes of entries a second this node brings to others when members change, 1,024 or more; 0, the
     /// default: no limit. Lower leaves more to clients, at the expense of longer changes. Slots that go to a member
-    /// that joins or restarts move at 32 MB a second at most for the first minute in any case.
+    /// that joins move at 32 MB a second at most for the first minute in any case.
     /// </summary>
     public long HandoffBytesPerSecond { get; init; }
 

@@ -6,14 +6,14 @@ namespace Pinyon.Handoff;
 
 /// <summary>Slows the handoff of a join down, so that it leaves the processors and lanes to clients.</summary>
 /// <param name="node">This node.</param>
-/// <param name="isJoin">Whether all receivers have just joined.</param>
+/// <param name="isJoin">Whether all receivers have just joined, and no member is down.</param>
 internal sealed class BackgroundPace(NodeContext node, Func<bool> isJoin)
 {
     // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. In a join one
     // member has all of a slot and answers for it until it has moved, so there is no hurry. There is in these cases:
     //
     //   this node leaves                      it loses what it has not brought in time
-    //   the receiver was killed or cut off    two members may answer for the slot, or an entry has only one copy
+    //   the receiver was away or cut off      two members may answer for the slot, or an entry has only one copy
     //   members change, or one is lost        the next handoff and the refill of replicas wait for this one
     //   a minute has passed                   spare replicas last only five (SpareReplicas)
 

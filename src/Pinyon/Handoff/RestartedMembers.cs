@@ -43,10 +43,10 @@ internal sealed class RestartedMembers(
         foreach (string name in _starts.Keys.Where(name => view.Find(name) is null)) _starts.TryRemove(name, out _);
     }
 
-    /// <summary>Whether a member has joined, or returned from a leave, within the last minute. It holds none of the
-    /// slots that this node holds.</summary>
+    /// <summary>Whether a member has come onto the list, and started, within the last minute. It holds none of the
+    /// slots that this node holds, and was no replica of them.</summary>
     public bool HasJustJoined(MemberLink link) =>
-        _starts.GetValueOrDefault(link.Member.Name) is { WasKilled: false, IsFresh: true } start
+        _starts.GetValueOrDefault(link.Member.Name) is { IsJoin: true } start
         && start.Instance == link.Instance && node.Time.Now - start.At < BackgroundPace.Longest.TotalMilliseconds;
 
     /// <summary>Handles a member's take.</summary>
@@ -75,7 +75,10 @@ internal sealed class RestartedMembers(
 
         // Replicas that have missed much may have keys whose tombstones are gone.
         bool isFresh = take.IsStarting && (lostAt == 0 || node.Time.Now - lostAt < SlotTakes.LongestRecovery);
-        return new Start(take.Instance, node.Time.Now, lostAt, wasKilled, isFresh);
+        return new Start(take.Instance, node.Time.Now, lostAt, wasKilled, isFresh)
+        {
+            IsJoin = link.IsJoining && take.IsStarting,
+        };
     }
 
     // 1. Hide the old entries of slots that were given to the last instance, unless this node replicates them.
@@ -133,6 +136,9 @@ internal sealed class RestartedMembers(
     /// <param name="IsFresh">Whether this node was in touch with the member until lately.</param>
     private sealed record Start(ulong Instance, long At, long LostAt, bool WasKilled, bool IsFresh)
     {
+        /// <summary>Whether the member was not on the list before.</summary>
+        public bool IsJoin { get; init; }
+
         /// <summary>Completes when this node knows which other members are lost.</summary>
         public Task Prepared { get; set; } = Task.CompletedTask;
 

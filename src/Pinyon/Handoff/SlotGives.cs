@@ -247,7 +247,7 @@ internal sealed class SlotGives(
     private BackgroundPace PaceFor(IReadOnlyCollection<MemberLink> receivers)
     {
         var firstTake = Deadline.After(2 * Step, node.TimeProvider);
-        return new BackgroundPace(node, () => receivers.All(
+        return new BackgroundPace(node, () => views.Current.Count(LinkState.Down) == 0 && receivers.All(
             link => link.IsJoining ? firstTake.Remaining > TimeSpan.Zero : Restarted.HasJustJoined(link)));
     }
 

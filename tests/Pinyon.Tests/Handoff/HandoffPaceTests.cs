@@ -88,6 +88,23 @@ public sealed class HandoffPaceTests
         });
 
     [Fact]
+    public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed() =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('c', key, "short");
+            }
+
+            await cluster['c'].LeaveAsync();
+            await cluster.StopAsync('c');
+            cluster.Start("c", "ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
     public void Write_ThatItsOwnerAcknowledgesAlone_DoesNotWaitForReplicasDuringAJoin() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1) with { WaitsForReplicas = false }, async cluster =>
         {

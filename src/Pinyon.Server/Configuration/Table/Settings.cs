@@ -264,7 +264,7 @@ internal static class Settings
         Default = "1GB",
         Lowest = "1KB",
         Meaning = "How much of its entries a node brings to others in a second, at most.",
-        Reason = "About what a network of 10 Gbit/s carries. A join or restart is slower in its first minute.",
+        Reason = "About what a network of 10 Gbit/s carries. A join is slower in its first minute.",
         Price = "Lower leaves more of the network and the processor to clients when members change, at the expense of "
             + "longer joins and stops: what a stop has not brought within --handoff-time is lost.",
         Parser = ValueParsers.Size,
