@@ -98,6 +98,9 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
+    /// <summary>Whether the link has been open at any time.</summary>
+    public bool HasAnswered { get; private set; }
+
     /// <summary>Whether nothing listens at the member's address: its process is gone.</summary>
     public bool IsGone => State is LinkState.Down && Volatile.Read(ref _fault) is { IsGone: true };
 
@@ -296,6 +299,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 
     private void NoteOpen()
     {
+        HasAnswered = true;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.Opened(this, Volatile.Read(ref _hello));

@@ -266,16 +266,19 @@ internal sealed class SlotGives(
         return _past with { Entries = _past.Entries + entries, Bytes = _past.Bytes + bytes };
     }
 
-    // Awaited slots whose holder is lost count too: this node will soon hold them. An empty node waits, for a second at
-    // most, because it accepts writes for the slots that it holds.
+    // Awaited slots whose holder is lost count too: this node will soon hold them. An empty node waits as well, because
+    // it accepts writes for the slots that it holds; but only a second for a member that has never answered.
     private bool IsOwing(TimeSpan waited)
     {
         ClusterView view = views.Current;
-        bool hasSlots = sources.All(source => source.IsEmpty)
-            ? !view.Mine.IsEmpty && waited < AnswerTime
-            : !view.Mine.IsEmpty || !view.States.In(SlotState.Awaited).Where(HasNoHolder).IsEmpty;
+        bool isEmpty = sources.All(source => source.IsEmpty);
+        bool hasSlots = !view.Mine.IsEmpty
+            || (!isEmpty && !view.States.In(SlotState.Awaited).Where(HasNoHolder).IsEmpty);
         return !views.IsEnded && view.Links.Any(link => !link.IsGone && !link.IsLeaving
-            && (!link.Missed.IsSettled || (hasSlots && !view.Guests.Contains(link))));
+            && (!link.Missed.IsSettled || (hasSlots && MayTake(link))));
+
+        bool MayTake(MemberLink link) =>
+            !view.Guests.Contains(link) && (!isEmpty || link.HasAnswered || waited < AnswerTime);
 
         bool HasNoHolder(int slot) =>
             view.States.HolderOf(slot) is not { } holder || view.Find(holder.Name) is null or { State: LinkState.Down };

@@ -17,6 +17,9 @@ public sealed class LaneTurnTests : IDisposable
     private readonly TaskCompletionSource _readsOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly LaneTurn _turn;
 
+    /// <summary>One for each continuation. A test that ended before them would dispose what they wait for.</summary>
+    private readonly List<Task> _ended = [];
+
     public LaneTurnTests()
     {
         _watch = new LaneWatch(_time);
@@ -65,6 +68,7 @@ public sealed class LaneTurnTests : IDisposable
         read.Set();
 
         await last.Task.WaitAsync(Long, Token);
+        await Task.WhenAll(_ended).WaitAsync(Long, Token);
     }
 
     [Fact]
@@ -100,7 +104,7 @@ public sealed class LaneTurnTests : IDisposable
 
         await last.Task.WaitAsync(Long, Token);
         free.Set();
-        await handingOver.WaitAsync(Long, Token);
+        await Task.WhenAll([handingOver, .. _ended]).WaitAsync(Long, Token);
     }
 
     /// <summary>Blocks for longer than a turn may last.</summary>
@@ -115,7 +119,9 @@ public sealed class LaneTurnTests : IDisposable
         _calls.TryOpen(PeerRequests.Get(), Long, out LaneCall? call).ShouldBeTrue();
         _calls.Take(call.Number).ShouldBeSameAs(call);
         call.Settle(new PeerReply(1, 2, []), null);
-        call.Answer.GetAwaiter().OnCompleted(goOn);
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ended.Add(ended.Task);
+        call.Answer.GetAwaiter().OnCompleted(goOn + ended.SetResult);
         _turn.Add(call);
     }
 }

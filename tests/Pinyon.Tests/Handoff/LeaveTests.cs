@@ -35,7 +35,25 @@ public sealed class LeaveTests
         });
 
     [Fact]
-    public void Leave_OfAnEmptyNode_WaitsOnlyASecondForASilentMember() =>
+    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            await cluster['a'].PingAsync("b");
+            await cluster.CutOffAsync('a', "b");
+            Task leave = cluster['a'].LeaveAsync();
+            await cluster.PassAsync(3_000);
+
+            await cluster.SetAsync('a', key, "late");
+            cluster.SetLinks("a", "b", InProcessLink.Up);
+            await leave;
+            await cluster.StopAsync('a');
+
+            (await cluster.GetAsync('b', key)).ShouldBe("late");
+        });
+
+    [Fact]
+    public void Leave_OfAnEmptyNode_WaitsOnlyASecondForAMemberThatNeverAnswered() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('a', "b");
