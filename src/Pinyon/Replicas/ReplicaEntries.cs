@@ -39,7 +39,7 @@ internal sealed class ReplicaEntries(
         ulong knownUntil = KnownUntil(write);
         EntryInfo info = default;
         byte[]? stored = write.IsRemoval ? null : reader.ReadStored(write.Key, out info, PeerResult.LongestInMemory);
-        item = stored is not null && Counts(write.Key, info, stored)
+        item = stored is not null && Counts(write, info, stored)
             ? ItemOf(write, stored, info, knownUntil)
             : NothingOf(write);
         return info.Length <= PeerResult.LongestInMemory;
@@ -52,7 +52,7 @@ internal sealed class ReplicaEntries(
     {
         ulong knownUntil = KnownUntil(write);
         if (await longReads.LendAsync(write.Key, patience, cancellationToken) is not { } lent) return null;
-        if (Counts(write.Key, lent.Info, lent.Prefix))
+        if (Counts(write, lent.Info, lent.Prefix))
         {
             return ItemOf(write, lent.Prefix, lent.Info, knownUntil) with { Value = default, Stream = lent.Stream };
         }
@@ -157,9 +157,14 @@ internal sealed class ReplicaEntries(
     // A stand-in does not know what the owner has removed.
     private ulong KnownUntil(in ReplicaWrite write) => write.IsInstead ? 0 : clock.Now;
 
-    // An entry that was cleared does not count.
-    private bool Counts(in CacheKey key, in EntryInfo info, byte[] prefix) => info.Version != 0
-        && !floors.Hides(info.Version, key.Slot, info.Mark ? EntryPrefix.Read(prefix).Tags : default);
+    // An entry that was cleared does not count. Nor does a provisional load that came after a stand-in's write was
+    // gone: it would yield to the value that this write has replaced.
+    private bool Counts(in ReplicaWrite write, in EntryInfo info, byte[] stored)
+    {
+        EntryPrefix prefix = info.Mark ? EntryPrefix.Read(stored) : default;
+        return info.Version != 0 && !floors.Hides(info.Version, write.Key.Slot, prefix.Tags)
+            && !(prefix.IsProvisional && write.IsInstead && info.Version != write.Version);
+    }
 
     private PeerItem ItemOf(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
     {

@@ -25,6 +25,24 @@ public sealed class LoadsDuringLossTests
     }
 
     [Fact]
+    public void Load_AfterAStandInsWriteHasExpired_DoesNotBringTheOlderValueBack() =>
+        ChangingCluster.Run("ab", GroupOf(new ScriptedLoader().LoadAsync), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            await cluster.SetAsync('a', key, "older");
+            await cluster.CutOffAsync('a', "b");
+            var second = TimeSpan.FromSeconds(1);
+            await cluster.On('b').SetAsync(key, new CacheValue("brief"u8.ToArray(), TimeToLive: second));
+            await cluster.PassAsync(5_000);
+            await cluster.On('b').GetAsync(key);
+
+            cluster.SetLinks("a", "b", InProcessLink.Up);
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldNotBe("older");
+        });
+
+    [Fact]
     public void Requests_ThatAMemberCancelsOneAfterTheOther_ShareOneLoad()
     {
         int calls = 0;
