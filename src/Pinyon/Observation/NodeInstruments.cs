@@ -9,7 +9,7 @@ internal sealed class NodeInstruments : IDisposable
 
     private readonly Meter _meter;
     private readonly KeyValuePair<string, object?> _nodeTag;
-    private NodeReadings? _readings;
+    private readonly NodeReadings _readings;
 
     /// <param name="meter">The meter of the instruments.</param>
     /// <param name="name">The node's name.</param>
@@ -27,7 +27,7 @@ internal sealed class NodeInstruments : IDisposable
     }
 
     /// <summary>The node ends: there is nothing to read any more.</summary>
-    public void Dispose() => Volatile.Write(ref _readings, null);
+    public void Dispose() => _readings.Dispose();
 
     private void AddNode()
     {
@@ -150,17 +150,17 @@ internal sealed class NodeInstruments : IDisposable
         _meter.CreateObservableUpDownCounter(name, () => ReadGroups(name, read), unit, description);
 
     private IEnumerable<Measurement<long>> Read(string name, Func<NodeStatistics, long> read) =>
-        Volatile.Read(ref _readings)?.For(name) is { } reading ? [new(read(reading.Node), _nodeTag)] : [];
+        _readings.For(name) is { } reading ? [new(read(reading.Node), _nodeTag)] : [];
 
     private IEnumerable<Measurement<long>> ReadGroups(string name, Func<GroupStatistics, long> read) =>
-        Volatile.Read(ref _readings)?.For(name) is { } reading
+        _readings.For(name) is { } reading
             ? reading.Groups.Select(group =>
                 new Measurement<long>(read(group.Value), _nodeTag, new("pinyon.group", group.Key)))
             : [];
 
     private IEnumerable<Measurement<long>> Links()
     {
-        if (Volatile.Read(ref _readings)?.For(LinksName) is not { } reading) return [];
+        if (_readings.For(LinksName) is not { } reading) return [];
         NodeStatistics now = reading.Node;
         return
         [

@@ -62,6 +62,34 @@ public sealed class NodeReadingsTests : IDisposable
         ValuesOf("pinyon.gets").ShouldBe([5]);
     }
 
+    [Fact]
+    public void Dispose_DuringAScrape_WaitsForItsReadingAndAllowsNoOther()
+    {
+        using MeterListener all = Listen(_ => true);
+        (bool hasBegun, bool hasEnded, bool hasEndedEarly) = (false, false, false);
+        var ending = new Thread(() =>
+        {
+            Volatile.Write(ref hasBegun, true);
+            _instruments.Dispose();
+            Volatile.Write(ref hasEnded, true);
+        });
+        _node.WhenRead = () =>
+        {
+            ending.Start();
+            SpinWait.SpinUntil(() => Volatile.Read(ref hasBegun));
+            SpinWait.SpinUntil(() =>
+                Volatile.Read(ref hasEnded) || ending.ThreadState.HasFlag(ThreadState.WaitSleepJoin));
+            hasEndedEarly = Volatile.Read(ref hasEnded);
+        };
+
+        all.RecordObservableInstruments();
+        ending.Join();
+        all.RecordObservableInstruments();
+
+        hasEndedEarly.ShouldBeFalse("the node would dispose its stores while they are read");
+        _node.GroupsRead.ShouldBe(1);
+    }
+
     private long[] ValuesOf(string name) => [.. _measured.Where(one => one.Name == name).Select(one => one.Value)];
 
     private MeterListener Listen(Func<string, bool> takes)
@@ -87,11 +115,14 @@ public sealed class NodeReadingsTests : IDisposable
 
         public long Gets { get; set; }
 
+        public Action? WhenRead { get; set; }
+
         public NodeStatistics Statistics
         {
             get
             {
                 StatisticsRead++;
+                WhenRead?.Invoke();
                 return default;
             }
         }
