@@ -79,7 +79,8 @@ internal sealed partial class HttpFrontEnd(
         switch (exception)
         {
             case ConnectionResetException or ConnectionAbortedException:
-            case OperationCanceledException or IOException when context.RequestAborted.IsCancellationRequested:
+            case OperationCanceledException or IOException or ObjectDisposedException
+                when context.RequestAborted.IsCancellationRequested:
                 return null;
             case BadHttpRequestException bad:
                 LogRefused(logger, context.Request.Method, bad.StatusCode, bad.Message);

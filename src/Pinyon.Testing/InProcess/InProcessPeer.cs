@@ -48,7 +48,7 @@ internal sealed class InProcessPeer(
         cancellationToken.ThrowIfCancellationRequested();
         transport.Count(member, request.Operation);
         using var late = new CancellationTokenSource(timeout, time);
-        using var silent = new CancellationTokenSource();
+        var silent = new CancellationTokenSource();   // not disposed: a late pulse may still cancel it
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, late.Token, silent.Token);
         long sent = time.GetTimestamp();
         using ITimer pulse = time.CreateTimer(_ => Check(), state: null, LongestSilence, LongestSilence / 10);

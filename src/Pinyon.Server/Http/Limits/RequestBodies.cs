@@ -90,6 +90,18 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
     private static bool IsPlain(StringValues encoding) =>
         encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));
 
+    private static void CancelRead(object? input)
+    {
+        try
+        {
+            ((PipeReader)input!).CancelPendingRead();
+        }
+        catch (Exception)
+        {
+            // The request has just ended, and the web server throws the reason. In a timer that would end the process.
+        }
+    }
+
     private async ValueTask FillAsync(HttpContext context, RequestBody body)
     {
         PipeReader input = context.Request.BodyReader;
@@ -103,9 +115,7 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
                 ValueTask<ReadResult> next = input.ReadAsync(context.RequestAborted);
                 if (!next.IsCompleted)
                 {
-                    timer ??= time.CreateTimer(
-                        static input => ((PipeReader)input!).CancelPendingRead(),
-                        input, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                    timer ??= time.CreateTimer(CancelRead, input, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                     TimeSpan left = TransferTime.Of(body.Bytes.Length) - time.GetElapsedTime(began);
                     timer.Change(left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
                 }
@@ -119,7 +129,8 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
         }
         finally
         {
-            timer?.Dispose();
+            // Waits for a callback that has begun: it would cancel the read of the connection's next request.
+            if (timer is not null) await timer.DisposeAsync();
         }
     }
 

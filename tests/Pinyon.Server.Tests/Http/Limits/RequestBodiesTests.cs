@@ -1,4 +1,8 @@
 using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Server.Http.Limits;
@@ -93,6 +97,28 @@ public sealed class RequestBodiesTests
     }
 
     [Fact]
+    public async Task TimeLimit_ThatIsReachedAsTheRequestEnds_DoesNotThrowOnTheTimersThread()
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        var time = new LateTimers();
+        var bodies = new RequestBodies(100, 100, time);
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using WebApplication app = builder.Build();
+        app.Run(async context => (await bodies.ReadAsync(context)).Dispose());
+        await app.StartAsync(token);
+        using var client = new TcpClient("127.0.0.1", new Uri(app.Urls.Single()).Port);
+        NetworkStream stream = client.GetStream();
+        stream.Write("POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\n"u8);
+        Action fire = await time.First.Task.WaitAsync(token);
+
+        stream.Write("x"u8);
+        await stream.CopyToAsync(Stream.Null, token);
+
+        Should.NotThrow(fire);
+    }
+
+    [Fact]
     public async Task Read_ToTheEnd_MarksTheConnectionAsServing()
     {
         var queue = new ConnectionQueue(1);
@@ -110,5 +136,17 @@ public sealed class RequestBodiesTests
         context.Request.Body = new MemoryStream(body);
         context.Request.ContentLength = announced ? body.Length : null;
         return context;
+    }
+
+    /// <summary>Lets a test run a callback after its timer was disposed, as the thread pool may.</summary>
+    private sealed class LateTimers : FakeTimeProvider
+    {
+        public TaskCompletionSource<Action> First { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            First.TrySetResult(() => callback(state));
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
     }
 }
