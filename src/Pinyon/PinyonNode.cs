@@ -76,6 +76,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             {
                 Given = given,
                 Restarted = new RestartedMembers(_views, sources, given, _node),
+                Pace = new BackgroundPace(_node),
             };
             Channels = new Channels(_views, options.RequestTimeout, _node);
             Handler = new PeerService(_owners, _views, _gives, _takes, Budgets.RepliesSent, _node)
@@ -87,9 +88,10 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
                 NodeLog.GroupMemory(logger, group.Name, options.MemoryOf(group));
             }
 
-            _watch = new NodeWatch(logger, _node.Counters);
+            _watch = new NodeWatch(logger, _node.Counters, this);
             _parts.Add(_node.Meter.Observe(this));
-            IViewObserver[] handoff = [Absences, _takes, _gives, refill, new SpareReplicas(_views, sources, _node)];
+            IViewObserver[] handoff =
+                [Absences, _takes, _gives.Pace, _gives, refill, new SpareReplicas(_views, sources, _node)];
             _views.Start([.. _owners.Values.Select(owner => owner.Clears), log, .. handoff]);
             _parts.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
@@ -272,6 +274,8 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     private sealed class NodeParts : IAsyncDisposable
     {
         private readonly Stack<object> _parts = [];
+        private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private bool _isEnding;
 
         public T Add<T>(T part)
             where T : class
@@ -280,7 +284,9 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             return part;
         }
 
-        public async ValueTask DisposeAsync()
+        public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isEnding, true) ? new(_ended.Task) : EndAsync();
+
+        private async ValueTask EndAsync()
         {
             List<Exception> faults = [];
             while (_parts.TryPop(out object? part))
@@ -296,6 +302,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
                 }
             }
 
+            _ended.SetResult();
             if (faults.Count > 0) throw new AggregateException("Parts of the node did not end well.", faults);
         }
     }

@@ -66,6 +66,21 @@ public sealed class PinyonNodeTests
         await node.DisposeAsync();
     }
 
+    [Fact]
+    public async Task Dispose_WhileAnotherCallWaitsForATick_WaitsToo()
+    {
+        var transport = new CountedTransport();
+        var tick = new TaskCompletionSource();
+        PinyonNode node = Start(transport, new BusyTimers(tick.Task));
+
+        Task both = Task.WhenAll(node.DisposeAsync().AsTask(), node.DisposeAsync().AsTask());
+
+        await node.Group("default").GetAsync(TestCluster.KeysOf(node, "a").First(), CancellationToken.None);
+        tick.SetResult();
+        await both;
+        transport.Open.ShouldBe(0);
+    }
+
     private static PinyonNode Start(CountedTransport transport, TimeProvider time) => new(new PinyonNodeOptions
     {
         Name = "a",
@@ -103,6 +118,21 @@ public sealed class PinyonNodeTests
 
             public void Dispose() => transport.Open--;
         }
+    }
+
+    /// <summary>Its timers never fire, and end when a task does.</summary>
+    private sealed class BusyTimers(Task end) : TimeProvider, ITimer
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            this;
+
+        public bool Change(TimeSpan dueTime, TimeSpan period) => true;
+
+        public void Dispose()
+        {
+        }
+
+        public ValueTask DisposeAsync() => new(end);
     }
 
     /// <summary>A clock without timers: they cannot be made, or not be disposed.</summary>

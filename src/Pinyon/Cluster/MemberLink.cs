@@ -98,7 +98,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
-    /// <summary>Whether the link has been open at any time.</summary>
+    /// <summary>Whether the link, or one that it succeeds, has been open at any time.</summary>
     public bool HasAnswered { get; private set; }
 
     /// <summary>Whether nothing listens at the member's address: its process is gone.</summary>
@@ -231,6 +231,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     {
         IsJoining = former.IsJoining || former.IsLeaving
             || (Member.Instance != 0 && Member.Instance == former.Instance);
+        HasAnswered = former.HasAnswered;
         _fault = former._fault;
         Volatile.Write(ref _state, (int)former.State);
         if (State is not LinkState.Down) return;

@@ -1,26 +1,28 @@
+using System.Collections.Immutable;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Peers;
+using Pinyon.Membership;
 
 namespace Pinyon.Handoff;
 
 /// <summary>Slows the handoff of a join down, so that it leaves the processors and lanes to clients.</summary>
 /// <param name="node">This node.</param>
-/// <param name="isJoin">Whether all receivers have just joined, and no member is down.</param>
-internal sealed class BackgroundPace(NodeContext node, Func<bool> isJoin)
+internal sealed class BackgroundPace(NodeContext node) : IViewObserver
 {
     // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. In a join one
-    // member has all of a slot and answers for it until it has moved, so there is no hurry. There is in these cases:
+    // member has all of a slot and answers for it until it has moved, so there is no hurry. Only the first pass to a
+    // new member is slow, and not in these cases:
     //
-    //   this node leaves                      it loses what it has not brought in time
-    //   the receiver was away or cut off      two members may answer for the slot, or an entry has only one copy
-    //   members change, or one is lost        the next handoff and the refill of replicas wait for this one
-    //   a minute has passed                   spare replicas last only five (SpareReplicas)
-
-    public static readonly TimeSpan Longest = TimeSpan.FromMinutes(1);
+    //   this node leaves                            it loses what it has not brought in time
+    //   the receiver answers for the slots too      the two can differ until the pass is over
+    //   a member is down, or has just gone          the refill of replicas waits for this pass
+    //   members change                              so does the next handoff
+    //   a minute has passed                         spare replicas last only five (SpareReplicas)
 
     /// <summary>A quarter of a millisecond of work.</summary>
     public const int EntriesPerCall = 64;
+
+    private const long Minute = 60_000;
 
     /// <summary>An entry takes as long as copying this many bytes.</summary>
     private const int EntryCost = 2 << 10;
@@ -29,15 +31,67 @@ internal sealed class BackgroundPace(NodeContext node, Func<bool> isJoin)
     private const long BytesPerSecond = 32 << 20;
 
     private readonly Pace _pace = new(BytesPerSecond, node.TimeProvider);
-    private readonly Deadline _until = Deadline.After(Longest, node.TimeProvider);
-    private volatile bool _isEnded;
+    private readonly Lock _lock = new();
 
-    public bool Applies => !_isEnded && !node.IsLeaving && _until.Remaining > TimeSpan.Zero && isJoin();
+    /// <summary>Names of new members that shall own slots of this node, until the first pass to them.</summary>
+    private readonly HashSet<string> _joiners = [];
 
-    /// <summary>Lets the rest move at full speed.</summary>
-    public void End() => _isEnded = true;
+    private ImmutableArray<Member> _members = [];
+    private long _lastGone = -Minute;
+    private long _slowUntil;
+
+    public bool Applies => node.Time.Now < Volatile.Read(ref _slowUntil) && !node.IsLeaving;
+
+    /// <summary>Decides whether the next pass is slow.</summary>
+    /// <param name="moves">What it brings.</param>
+    /// <param name="planned">The view by which it was planned.</param>
+    public void Begin(SlotMoves moves, ClusterView planned)
+    {
+        string[] receivers = [.. moves.All.Select(move => move.To.Member.Name)];
+        lock (_lock)
+        {
+            long now = node.Time.Now;
+            bool isSlow = _joiners.IsSupersetOf(receivers) && planned.Members == _members
+                && now - _lastGone >= Minute && !planned.Links.Any(IsInTrouble);
+            _joiners.ExceptWith(receivers);
+            Volatile.Write(ref _slowUntil, isSlow ? now + Minute : 0);
+        }
+    }
+
+    /// <summary>Lets the rest of the pass move at full speed.</summary>
+    public void End()
+    {
+        lock (_lock) Volatile.Write(ref _slowUntil, 0);
+    }
 
     /// <summary>Waits for the turn of a call.</summary>
     public Task WaitAsync(int entries, long bytes) =>
         _pace.PayAsync(bytes + ((long)entries * EntryCost), CancellationToken.None);
+
+    // Before the view is published: a pass may begin as soon as it is.
+    void IViewObserver.Changing(ClusterView before, ClusterView after)
+    {
+        if (before.Members == after.Members) return;
+        lock (_lock)
+        {
+            _members = after.Members;
+            Volatile.Write(ref _slowUntil, 0);
+            if (before.Links.Any(link => link.Member.Weight > 0 && after.Find(link.Member.Name) is null))
+            {
+                _lastGone = node.Time.Now;
+                _joiners.Clear();
+            }
+
+            _joiners.UnionWith(after.Links
+                .Where(link => before.Find(link.Member.Name) is null && !(before.Mine & after.OwnedBy(link)).IsEmpty)
+                .Select(link => link.Member.Name));
+        }
+    }
+
+    void IViewObserver.Noticed(MemberLink link)
+    {
+        if (IsInTrouble(link)) End();
+    }
+
+    private static bool IsInTrouble(MemberLink link) => link.State is LinkState.Down || !link.Missed.Owed.IsEmpty;
 }

@@ -114,11 +114,7 @@ internal sealed class ReplicaRefill(
         }
 
         (long entries, long bytes) = moves.CountOf(move.Slots);
-        if (entries > 0)
-        {
-            NodeLog.ReplicaRefilled(node.Logger, move.To.Member.Name, move.Slots.Count, entries, bytes >> 20);
-        }
-
+        if (entries > 0) NodeLog.ReplicaRefilled(node.Logger, move.To.Member.Name, move.Slots.Count, entries, bytes);
         return true;
     }
 

@@ -43,12 +43,6 @@ internal sealed class RestartedMembers(
         foreach (string name in _starts.Keys.Where(name => view.Find(name) is null)) _starts.TryRemove(name, out _);
     }
 
-    /// <summary>Whether a member has come onto the list, and started, within the last minute. It holds none of the
-    /// slots that this node holds, and was no replica of them.</summary>
-    public bool HasJustJoined(MemberLink link) =>
-        _starts.GetValueOrDefault(link.Member.Name) is { IsJoin: true } start
-        && start.Instance == link.Instance && node.Time.Now - start.At < BackgroundPace.Longest.TotalMilliseconds;
-
     /// <summary>Handles a member's take.</summary>
     /// <returns>Whether it is the first one since the member has started anew.</returns>
     public async Task<bool> HearAsync(MemberLink link, SlotTake take)
@@ -75,10 +69,7 @@ internal sealed class RestartedMembers(
 
         // Replicas that have missed much may have keys whose tombstones are gone.
         bool isFresh = take.IsStarting && (lostAt == 0 || node.Time.Now - lostAt < SlotTakes.LongestRecovery);
-        return new Start(take.Instance, node.Time.Now, lostAt, wasKilled, isFresh)
-        {
-            IsJoin = link.IsJoining && take.IsStarting,
-        };
+        return new Start(take.Instance, lostAt, wasKilled, isFresh);
     }
 
     // 1. Hide the old entries of slots that were given to the last instance, unless this node replicates them.
@@ -130,15 +121,11 @@ internal sealed class RestartedMembers(
 
     /// <summary>The last start of a member.</summary>
     /// <param name="Instance">The instance that has started.</param>
-    /// <param name="At">When this node heard of it.</param>
     /// <param name="LostAt">When the last one was lost; 0 if this node did not notice.</param>
     /// <param name="WasKilled">Whether the last one ended without a leave.</param>
     /// <param name="IsFresh">Whether this node was in touch with the member until lately.</param>
-    private sealed record Start(ulong Instance, long At, long LostAt, bool WasKilled, bool IsFresh)
+    private sealed record Start(ulong Instance, long LostAt, bool WasKilled, bool IsFresh)
     {
-        /// <summary>Whether the member was not on the list before.</summary>
-        public bool IsJoin { get; init; }
-
         /// <summary>Completes when this node knows which other members are lost.</summary>
         public Task Prepared { get; set; } = Task.CompletedTask;
 

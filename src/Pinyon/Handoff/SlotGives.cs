@@ -67,6 +67,8 @@ internal sealed class SlotGives(
 
     public required RestartedMembers Restarted { get; init; }
 
+    public required BackgroundPace Pace { get; init; }
+
     /// <summary>What is on its way, and what was.</summary>
     public HandoffStatistics Statistics
     {
@@ -147,7 +149,6 @@ internal sealed class SlotGives(
     {
         if (before.Members != after.Members)
         {
-            current.All?.Pace?.End();
             Restarted.Keep(after);
             _ = Given.ForgetAsync(after.States.In(SlotState.Given));
         }
@@ -163,7 +164,6 @@ internal sealed class SlotGives(
     void IViewObserver.Noticed(MemberLink link)
     {
         Restarted.Note(link);
-        if (link.State is LinkState.Down || !link.Missed.Owed.IsEmpty) current.All?.Pace?.End();
         if (link.State is LinkState.Down) _ = Given.ForgetLostAsync();
         if (link.CanTake || node.IsLeaving) Wake();
     }
@@ -217,12 +217,13 @@ internal sealed class SlotGives(
     {
         if (IsReplaced) return WorkRound.Over;
         if (Volatile.Read(ref _leaves) > 0) await HoldLostAsync();
-        Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(views.Current, node.IsLeaving);
+        ClusterView view = views.Current;
+        Dictionary<MemberLink, SlotSet> due = SlotMoves.Due(view, node.IsLeaving);
         if (due.Count == 0) return WorkRound.Over;
         SlotMove?[] offers = await Task.WhenAll(due.Select(pair => OfferAsync(pair.Key, pair.Value)));
-        var pace = PaceFor(due.Keys);
-        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]) { Pace = pace };
+        var moves = new SlotMoves([.. offers.OfType<SlotMove>()]) { Pace = Pace };
         if (moves.All.Count == 0) return WorkRound.Later;
+        Pace.Begin(moves, view);
         current.All = moves;
         using ITimer progress = moves.LogProgress(node);
         try
@@ -233,7 +234,7 @@ internal sealed class SlotGives(
             }
 
             await Task.WhenAll(sources.Select(source => source.BringAsync(moves)));
-            pace.End();
+            Pace.End();
             bool[] areGiven = await Task.WhenAll(moves.All.Select(move => GiveAsync(move, moves)));
             return areGiven.Contains(true) ? WorkRound.Again : WorkRound.Later;
         }
@@ -241,14 +242,6 @@ internal sealed class SlotGives(
         {
             End(moves);
         }
-    }
-
-    // A member that is new in the view may also be one that was taken for dead. One that has started says so at once.
-    private BackgroundPace PaceFor(IReadOnlyCollection<MemberLink> receivers)
-    {
-        var firstTake = Deadline.After(2 * Step, node.TimeProvider);
-        return new BackgroundPace(node, () => views.Current.Count(LinkState.Down) == 0 && receivers.All(
-            link => link.IsJoining ? firstTake.Remaining > TimeSpan.Zero : Restarted.HasJustJoined(link)));
     }
 
     private void End(SlotMoves moves)
@@ -324,7 +317,7 @@ internal sealed class SlotGives(
         if (!isGiven) return false;
         lock (_lock) _past = _past with { SlotsGiven = _past.SlotsGiven + slots.Count };
         (long entries, long bytes) = moves.CountOf(slots);
-        NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes >> 20);
+        NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes);
         if (!node.IsLeaving) _ = Given.ForgetAsync(slots);   // else it names their holder until it ends
         return true;
     }

@@ -72,7 +72,7 @@ internal sealed class SlotMoves
         _ =>
         {
             (long entries, long bytes) = CountOf(SlotSet.All);
-            NodeLog.StillBringing(node.Logger, entries, bytes >> 20);
+            NodeLog.StillBringing(node.Logger, entries, bytes);
         },
         state: null,
         LogInterval,

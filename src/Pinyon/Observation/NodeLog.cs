@@ -20,7 +20,7 @@ internal static partial class NodeLog
     [LoggerMessage(4, LogLevel.Warning, "The source of members failed; the members stay as they are.")]
     public static partial void MembershipFailed(ILogger logger, Exception fault);
 
-    [LoggerMessage(5, LogLevel.Warning, "{Count} leases ended while copies under them were being read.")]
+    [LoggerMessage(5, LogLevel.Warning, "Leases that ended while copies under them were being read: {Count}.")]
     public static partial void LeasesLost(ILogger logger, long count);
 
     [LoggerMessage(6, LogLevel.Warning,
@@ -34,27 +34,26 @@ internal static partial class NodeLog
         "Other nodes have used another list of members for 10 s. Reads can be stale: give every node the same list.")]
     public static partial void OtherRings(ILogger logger);
 
-    [LoggerMessage(11, LogLevel.Warning, "{Count} calls to other members brought no answer.")]
+    [LoggerMessage(11, LogLevel.Warning, "Calls to other members that brought no answer: {Count}.")]
     public static partial void PeerErrors(ILogger logger, long count);
 
-    [LoggerMessage(12, LogLevel.Warning, "Refused {Count} writes that came after their own deadline.")]
+    [LoggerMessage(12, LogLevel.Warning, "Writes refused because they came after their own deadline: {Count}.")]
     public static partial void Late(ILogger logger, long count);
 
     [LoggerMessage(14, LogLevel.Warning,
-        "{Count} large messages to or from members found no room in time: MaxInFlightBytes gives them more.")]
+        "Large messages to or from members that found no room in time: {Count}. MaxInFlightBytes gives them more.")]
     public static partial void NoRoom(ILogger logger, long count);
 
     [LoggerMessage(18, LogLevel.Information, "Bringing {Slots} slots to {Member}.")]
     public static partial void SlotsLeaving(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "{Member} has {Slots} slots of this node now: {Entries:N0} entries, {MegaBytes:N0} MB.")]
-    public static partial void SlotsGiven(ILogger logger, int slots, string member, long entries, long megaBytes);
+        "{Member} has {Slots} slots of this node now: {Entries:N0} entries, {Bytes:N0} bytes.")]
+    public static partial void SlotsGiven(ILogger logger, int slots, string member, long entries, long bytes);
 
     [LoggerMessage(20, LogLevel.Information,
-        "{Member} lacked entries as a replica of {Slots} slots, and has {Entries:N0} now: {MegaBytes:N0} MB.")]
-    public static partial void ReplicaRefilled(
-        ILogger logger, string member, int slots, long entries, long megaBytes);
+        "{Member} has the replicas of {Slots} slots now: {Entries:N0} entries, {Bytes:N0} bytes.")]
+    public static partial void ReplicaRefilled(ILogger logger, string member, int slots, long entries, long bytes);
 
     [LoggerMessage(21, LogLevel.Warning,
         "The time to hand over has ended: {Slots} slots stay, and {Missing:N0} of their {Entries:N0} entries were not "
@@ -66,8 +65,14 @@ internal static partial class NodeLog
         + "than that, since they may have been removed.")]
     public static partial void WasAway(ILogger logger, string member);
 
-    [LoggerMessage(23, LogLevel.Information, "Still bringing slots: {Entries:N0} entries, {MegaBytes:N0} MB so far.")]
-    public static partial void StillBringing(ILogger logger, long entries, long megaBytes);
+    [LoggerMessage(23, LogLevel.Information, "Still bringing slots: {Entries:N0} entries, {Bytes:N0} bytes so far.")]
+    public static partial void StillBringing(ILogger logger, long entries, long bytes);
+
+    [LoggerMessage(25, LogLevel.Information, "Still waiting for {Slots} slots. Entries here: {Entries:N0}.")]
+    public static partial void StillWaiting(ILogger logger, long slots, long entries);
+
+    [LoggerMessage(26, LogLevel.Information, "This node has all its slots now. Entries here: {Entries:N0}.")]
+    public static partial void SlotsReceived(ILogger logger, long entries);
 
     [LoggerMessage(24, LogLevel.Warning,
         "Refused {Count} requests for groups that this node lacks, the last one for '{Group}'. Give the same groups "

@@ -2,9 +2,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Observation;
 
-/// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count.</summary>
-internal sealed class NodeWatch(ILogger logger, NodeCounters counters)
+/// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count. And
+/// how far the node is while it awaits slots.</summary>
+internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObservedNode observed)
 {
+    private const int LooksPerProgressLine = 5;
+
+    /// <summary>Slots that arrive within a second are not worth a line.</summary>
+    private const int FirstLoggedLook = 2;
+
     private readonly MinuteLog _peerErrors = new(count => NodeLog.PeerErrors(logger, count));
     private readonly MinuteLog _late = new(count => NodeLog.Late(logger, count));
     private readonly MinuteLog _leasesLost = new(count => NodeLog.LeasesLost(logger, count));
@@ -15,6 +21,7 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters)
     private readonly Disagreement _rings = new();
     private long _otherRings;
     private long _disagreed;
+    private int _looksWhileAwaiting;
 
     /// <summary>Whether other members have seen other members than this node does for more than 10 s.</summary>
     public bool Disagrees => _rings.IsLasting;
@@ -37,5 +44,21 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters)
         _clocksAhead.Look(node.ClocksAhead, now);
         _refused.Look(node.Messages.Refused, now);
         _groups.Look(counters.MissingGroups.Value, now);
+        LogProgress(node.Handoff.SlotsAwaited);
     }
+
+    private void LogProgress(long awaited)
+    {
+        if (awaited == 0)
+        {
+            if (_looksWhileAwaiting >= FirstLoggedLook) NodeLog.SlotsReceived(logger, CountEntries());
+            _looksWhileAwaiting = 0;
+        }
+        else if (++_looksWhileAwaiting % LooksPerProgressLine == FirstLoggedLook)
+        {
+            NodeLog.StillWaiting(logger, awaited, CountEntries());
+        }
+    }
+
+    private long CountEntries() => observed.Groups.Sum(group => group.Value.Store.Entries);
 }

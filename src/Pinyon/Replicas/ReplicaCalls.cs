@@ -103,6 +103,9 @@ internal sealed class ReplicaCalls(
     public Task<IReadOnlyList<ReplicaWrite>> BringAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
 
+    /// <inheritdoc cref="ReplicaEntries.IsProvisional"/>
+    public bool IsProvisional(CacheKey key) => entries.IsProvisional(key);
+
     /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
     public void Dispose() => _ended.Cancel();
 
@@ -123,11 +126,16 @@ internal sealed class ReplicaCalls(
             ReplicaWrite[] sent = PartOf(writes, replica, isForHolder);
             if (sent.Length == 0) return [];
             PeerResult?[] results = await AskAsync(replica, sent, isLate: true, timeout, pace, _ended.Token);
+            if (pace is not null && HoldsMovingSlot(replica, sent[0], results[0])) moves.All?.Pace?.End();
             if (!Array.Exists(results, IsMissed)) return [];
             if (isForHolder && replica.State is not LinkState.Down) await views.DelayAsync(RedirectPause);
             return [.. sent.Where((write, i) => IsMissed(results[i]) && !TryFollow(replica, write, results[i]))];
         }
     }
+
+    private bool HoldsMovingSlot(MemberLink receiver, in ReplicaWrite write, PeerResult? result) =>
+        result is { Status: PeerStatus.Stored or PeerStatus.ConditionFailed, Flags: not ReplicaIntake.SlotAwaited }
+        && moves.NextHolderOf(write.Key.Slot) == receiver;
 
     // Avoids a copy when all writes match, which is usual in a pass.
     private ReplicaWrite[] PartOf(IReadOnlyList<ReplicaWrite> writes, MemberLink replica, bool isForHolder)

@@ -98,13 +98,14 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         move.To.Missed.Add(calls, writes);
     }
 
-    // Older entries are a replica's, and the owner may have removed them since.
+    // Older entries are a replica's, and the owner may have removed them since. A stand-in's load is no write: if it
+    // expired on its way, it would go as a removal of what the owner has.
     private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
     {
         ulong since = owner.Missed.OwedSince(calls);
         SlotSet forHolder = owner.Missed.ForHolder.Slots;
         return [.. all
-            .Where(write => write.Version >= since)
+            .Where(write => write.Version >= since && !calls.IsProvisional(write.Key))
             .Select(write => write with { IsInstead = true, IsForHolder = forHolder.Contains(write.Key.Slot) })];
     }
 

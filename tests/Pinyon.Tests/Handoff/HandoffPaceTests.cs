@@ -1,7 +1,6 @@
 using Pinyon.Handoff;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.Handoff;
 
@@ -64,6 +63,41 @@ public sealed class HandoffPaceTests
             cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
         });
 
+    [Fact]
+    public void Join_OfAMemberThatTakesTheHolderForLost_GoesOnAtFullSpeed() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(100);
+
+            cluster.Transport.Set(cluster['c'].Self, cluster['a'].Self, InProcessLink.Refused);
+            await cluster['c'].PingAsync("a");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+        });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100)]
+    public void Join_InPlaceOfADeadMember_DoesNotDelayTheRefill(int millisecondsLater) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('a', key, "short");
+            }
+
+            await cluster.StopAsync('b');
+            if (millisecondsLater > 0) await cluster.ChangeAsync("a");
+            await cluster.PassAsync(millisecondsLater);
+            cluster.Start("c", "ac");
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+        });
+
     [Theory]
     [InlineData("c")]
     [InlineData("ac")]   // it was frozen, and has noticed nothing
@@ -87,8 +121,10 @@ public sealed class HandoffPaceTests
             cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
         });
 
-    [Fact]
-    public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed() =>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed(bool isNewInstance) =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
@@ -98,6 +134,9 @@ public sealed class HandoffPaceTests
 
             await cluster['c'].LeaveAsync();
             await cluster.StopAsync('c');
+            if (isNewInstance) cluster.Renew('c');
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(1);
             cluster.Start("c", "ac");
             await cluster.PassAsync(200);
 
@@ -120,17 +159,39 @@ public sealed class HandoffPaceTests
         });
 
     [Fact]
-    public void BackgroundPace_AfterAMinute_Ends()
-    {
-        var time = new ManualTimeProvider();
-        var pace = new BackgroundPace(Links.NodeAt(time), isJoin: () => true);
-        time.Advance(TimeSpan.FromSeconds(59));
-        pace.Applies.ShouldBeTrue();
+    public void Join_AfterAMinute_GoesOnAtFullSpeed() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            int largestCall = 0;
+            cluster.Transport.BeforeDelivery = (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                largestCall = Math.Max(largestCall, request.Items.Length);
+                return new(cluster.PassAsync(1_000));
+            };
+            await BeginJoinAsync(cluster, valueLength: 800);
 
-        time.Advance(TimeSpan.FromSeconds(1));
+            await cluster.PassAsync(58_000);
+            largestCall.ShouldBe(BackgroundPace.EntriesPerCall);
+            await cluster.PassAsync(5_000);
+            largestCall.ShouldBeGreaterThan(BackgroundPace.EntriesPerCall);
+        });
 
-        pace.Applies.ShouldBeFalse();
-    }
+    [Fact]
+    public void Join_ThatTakesLong_IsLoggedByTheJoiningNode() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Transport.BeforeDelivery = (_, request) =>
+                request.Operation is PeerOperation.Replicate ? new(cluster.PassAsync(1_000)) : default;
+            await BeginJoinAsync(cluster);
+
+            await cluster.PassAsync(30_000);
+
+            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("Entries here"))];
+            lines[..^1].Length.ShouldBeInRange(2, 3);
+            lines[..^1].ShouldAllBe(line => line.Contains("Still waiting for"));
+            lines[^1].ShouldBe("This node has all its slots now. Entries here: 10,000.");
+        });
 
     [Fact]
     public void Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
@@ -174,11 +235,11 @@ public sealed class HandoffPaceTests
         });
 
     /// <summary>10,000 entries begin to move from `a` to `c`.</summary>
-    private static async Task BeginJoinAsync(ChangingCluster cluster)
+    private static async Task BeginJoinAsync(ChangingCluster cluster, int valueLength = 5)
     {
         foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))
         {
-            await cluster.SetAsync('a', key, "short");
+            await cluster.SetAsync('a', key, Value[..valueLength]);
         }
 
         cluster.Start("c", "abc");

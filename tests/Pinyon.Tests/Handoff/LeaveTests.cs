@@ -34,12 +34,17 @@ public sealed class LeaveTests
             cluster['a'].View.Mine.Count.ShouldBe(0, "it would accept writes until it ends");
         });
 
-    [Fact]
-    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost() =>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost(bool isNewInstance) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
             await cluster['a'].PingAsync("b");
+            if (isNewInstance) cluster.Renew('b');
+            cluster.Set("ab");
+            await cluster.PassAsync(10);
             await cluster.CutOffAsync('a', "b");
             Task leave = cluster['a'].LeaveAsync();
             await cluster.PassAsync(3_000);

@@ -87,6 +87,31 @@ public sealed class OverflowTests
         });
 
     [Fact]
+    public void Load_OfAStandInBeyondItsBacklog_DoesNotRemoveTheOwnersWrite()
+    {
+        var brief = TimeSpan.FromSeconds(30);
+        GroupOptions group = ChangingCluster.Group() with
+        {
+            Loader = (_, _, _) => new(LoadResult.Found("loaded"u8.ToArray()) with { TimeToLive = brief }),
+            LoadScheduler = new ImmediateScheduler(),
+        };
+        RunCut(group: group, test: async (cluster, key) =>
+        {
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.On('a').GetAsync(key);
+            cluster.Transport.BeforeDelivery = (_, request) =>
+                request.Items.Any(item => item.Key == key) ? Refuse(request) : default;
+            await HealAsync(cluster);
+            await cluster.PassAsync(20_000);   // the load expires while it is on its way
+
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(20_000);
+
+            cluster.KeptAt('b', key).ShouldBe("old");
+        });
+    }
+
+    [Fact]
     public void StandIn_BeyondItsBacklog_BringsNoOldReplicaBack() => RunCut(replicas: 1, test: async (cluster, key) =>
     {
         await cluster.On('b').RemoveAsync(key);
@@ -146,8 +171,9 @@ public sealed class OverflowTests
         return cluster.PassAsync(20_000);
     }
 
-    private static void RunCut(Func<ChangingCluster, CacheKey, Task> test, int replicas = 0) =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(replicas), async cluster =>
+    private static void RunCut(
+        Func<ChangingCluster, CacheKey, Task> test, int replicas = 0, GroupOptions? group = null) =>
+        ChangingCluster.Run("ab", group ?? ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey key = KeyOfB();
             await cluster.SetAsync('a', key, "old");

@@ -8,6 +8,8 @@ namespace Pinyon.Tests.Observation;
 /// <summary>What a node logs of its members.</summary>
 public sealed class NodeLogTests
 {
+    private const string Unanswered = "Calls to other members that brought no answer";
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -112,7 +114,7 @@ public sealed class NodeLogTests
 
         for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
 
-        log.Texts.Count(text => text == "1 calls to other members brought no answer.").ShouldBe(1);
+        log.Texts.Count(text => text == $"{Unanswered}: 1.").ShouldBe(1);
     }
 
     [Fact]
@@ -132,8 +134,8 @@ public sealed class NodeLogTests
             PassASecond(cluster);
         }
 
-        log.Texts.Where(text => text.EndsWith("calls to other members brought no answer.", StringComparison.Ordinal))
-            .ShouldBe(["1 calls to other members brought no answer.", "60 calls to other members brought no answer."]);
+        log.Texts.Where(text => text.StartsWith(Unanswered, StringComparison.Ordinal))
+            .ShouldBe([$"{Unanswered}: 1.", $"{Unanswered}: 60."]);
     }
 
     [Theory]
