@@ -24,7 +24,8 @@ services:
     stop_grace_period: 40s
     # PINYON__MEMORY, 128 MB for the process, and room for large requests and messages.
     mem_limit: 768m
-    pids_limit: 1024
+    # Up to 1,000 lanes have a thread each, and so do loads that block.
+    pids_limit: 2048
     read_only: true
     cap_drop: [ALL]
     security_opt: [no-new-privileges]

@@ -52,7 +52,13 @@ internal sealed class EtcdEndpoints : IDisposable
     private static Credentials Read(EtcdOptions options)
     {
         X509Certificate2Collection authorities = [];
-        if (options.AuthorityFile is { } authority) authorities.ImportFromPemFile(authority);
+        if (options.AuthorityFile is { } authority)
+        {
+            // Without one, the connection would trust the system's authorities.
+            authorities.ImportFromPemFile(authority);
+            if (authorities.Count == 0) throw new IOException($"{authority} has no certificate in PEM format.");
+        }
+
         return new Credentials(authorities, options.CertificateFile is { } own
             ? X509Certificate2.CreateFromPemFile(own, options.KeyFile)
             : null);

@@ -5,6 +5,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
+using Pinyon.Observation;
 
 namespace Pinyon.Etcd;
 
@@ -62,7 +63,7 @@ public sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         if (options.FindFault() is { } wrong) throw new ArgumentException(wrong, nameof(options));
         _probe = probe;
         _time = time ?? TimeProvider.System;
-        _logger = (loggers ?? NullLoggerFactory.Instance).CreateLogger<EtcdMembership>();
+        _logger = new QuietLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<EtcdMembership>());
         _leaseTime = options.LeaseTime;
         _endpoints = new EtcdEndpoints(options);
         _entries = new MemberEntries(options.Cluster);

@@ -38,15 +38,27 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Certificate_ThatWasExpiredAndIsRenewed_IsUsedWithoutARestart()
+    public void Authority_WhoseFileHasNoCertificate_IsRefusedAndNotReplacedByTheSystems()
     {
+        File.WriteAllText(_certificates.Authority, "");
+
+        Should.Throw<ArgumentException>(() => _members.Join("a", OptionsWith(_certificates)))
+            .Message.ShouldContain("has no certificate");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Certificate_ThatWasExpiredAndIsRenewed_IsUsedWithoutARestart(bool isLogBroken)
+    {
+        _members.Log.IsBroken = isLogBroken;
         _certificates.Write("client", TimeSpan.FromDays(-0.5));
         EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
         await _members.Log.WaitForAsync("Announcing this member failed");
 
         _certificates.Write("client", TimeSpan.FromDays(1));
 
-        await a.JoinAsync(TestContext.Current.CancellationToken);
+        await a.JoinAsync(TestContext.Current.CancellationToken).WaitAsync(Patience, CancellationToken.None);
         (await _etcd.ControlAsync("get", KeyOf("a"))).ShouldContain("a.test:7946");
     }
 

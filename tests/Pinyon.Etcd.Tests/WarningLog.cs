@@ -8,6 +8,9 @@ internal sealed class WarningLog : ILoggerFactory, ILogger
 {
     private readonly Channel<string> _warnings = Channel.CreateUnbounded<string>();
 
+    /// <summary>Whether it throws after each line.</summary>
+    public bool IsBroken { get; set; }
+
     public ILogger CreateLogger(string categoryName) => this;
 
     /// <summary>Takes warnings up to the next one that begins so.</summary>
@@ -43,6 +46,7 @@ internal sealed class WarningLog : ILoggerFactory, ILogger
         Func<TState, Exception?, string> formatter)
     {
         if (IsEnabled(logLevel)) _warnings.Writer.TryWrite(formatter(state, exception));
+        if (IsBroken) throw new IOException("The disk of the log is full.");
     }
 
     public void AddProvider(ILoggerProvider provider)

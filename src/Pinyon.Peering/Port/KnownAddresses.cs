@@ -37,7 +37,7 @@ internal sealed class KnownAddresses(Func<IEnumerable<Member>> members, TimeProv
         {
             return await Dns.GetHostAddressesAsync(host);
         }
-        catch (SocketException)
+        catch (Exception fault) when (fault is SocketException or ArgumentException)
         {
             return [];   // this node cannot reach such a member either
         }

@@ -21,6 +21,7 @@ public sealed class PeerLaneFaultTests : IDisposable
     private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
     private readonly LaneWatch _watch = new(TimeProvider.System);
     private Peer _lane;
+    private volatile bool _hasThreads = true;
 
     public PeerLaneFaultTests()
     {
@@ -253,6 +254,37 @@ public sealed class PeerLaneFaultTests : IDisposable
     }
 
     [Fact]
+    public async Task Ask_WithoutAThreadForTheLane_IsUnreachableAndTheNextLaneIsNew()
+    {
+        _hasThreads = false;
+
+        PeerException told = await Should.ThrowAsync<PeerException>(AskAsync);
+
+        told.WasNeverSent.ShouldBeTrue();
+        _hasThreads = true;
+        await AskTheNextLaneAsync();
+    }
+
+    [Fact]
+    public async Task Caller_ThatBlocksTheLaneWhileThereIsNoOtherThread_EndsOnlyTheLane()
+    {
+        Task<PeerReply> unanswered = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        await owner.ReadCallAsync();
+        _hasThreads = false;
+        Task blocking = AskAsync().ContinueWith(
+            _ => SpinWait.SpinUntil(() => unanswered.IsCompleted, Long),
+            Token,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+
+        (await Should.ThrowAsync<PeerException>(unanswered)).Message.ShouldContain("There is no other thread");
+        await blocking;
+    }
+
+    [Fact]
     public async Task Ask_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows()
     {
         Task<PeerReply> first = AskAsync();
@@ -282,8 +314,15 @@ public sealed class PeerLaneFaultTests : IDisposable
     {
         var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
         var bulk = new BulkClient(member, new PeeringOptions(), MessageBudgets.Unbounded);
-        Action<LaneClient> carry = lane => new LaneReader(lane, member, options, _watch).Start();
+        Action<LaneClient> carry = lane =>
+            new LaneReader(lane, member, options, _watch) { StartThread = StartThread }.Start();
         return new Peer(member, options, carry, bulk, observer: null, closed: static _ => { });
+    }
+
+    private void StartThread(Action run, Action<Exception> onFault)
+    {
+        if (!_hasThreads) throw new IOException("There is no other thread.");
+        LaneThread.Start(run, onFault);
     }
 
     private async Task AskTheNextLaneAsync()

@@ -11,7 +11,23 @@ internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions opt
 {
     private Stream? _stream;
 
-    public void Start() => LaneThread.Start(Connect, lane.End);
+    /// <summary>Starts a thread; tests let it fail.</summary>
+    public Action<Action, Action<Exception>> StartThread { get; init; } = LaneThread.Start;
+
+    public void Start() => RunOnNewThread(Connect);
+
+    // At the process's limit of threads only this lane ends, and the next call tries a new one.
+    private void RunOnNewThread(Action run)
+    {
+        try
+        {
+            StartThread(run, lane.End);
+        }
+        catch (Exception fault)
+        {
+            lane.End(fault);
+        }
+    }
 
     private void Connect()
     {
@@ -50,7 +66,7 @@ internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions opt
 
     private void TakeOver(LaneCork blocked)
     {
-        LaneThread.Start(ReadOn, lane.End);
+        RunOnNewThread(ReadOn);
         blocked.Release();
     }
 }

@@ -18,17 +18,20 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
 
     // Never disposed: a turn may wake the watch at any time.
     private readonly AutoResetEvent _waking = new(initialState: false);
+    private readonly Lock _starting = new();
     private int _isAsleep;
-    private int _isStarted;
+    private bool _isStarted;
     private volatile bool _isOver;
 
     public void Add(LaneTurn turn)
     {
-        _turns.TryAdd(turn, 0);
-        if (Interlocked.Exchange(ref _isStarted, 1) == 0)
+        lock (_starting)
         {
-            new Thread(Run) { Name = "pinyon lane watch", IsBackground = true }.UnsafeStart();
+            if (!_isStarted) new Thread(Run) { Name = "pinyon lane watch", IsBackground = true }.UnsafeStart();
+            _isStarted = true;   // not if the system had no thread
         }
+
+        _turns.TryAdd(turn, 0);
     }
 
     public void Remove(LaneTurn turn) => _turns.TryRemove(turn, out _);
