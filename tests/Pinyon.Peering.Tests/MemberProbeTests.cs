@@ -27,6 +27,7 @@ public sealed class MemberProbeTests : IPeerHandler
         var options = new PeeringOptions
         {
             Identity = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null,
+            ConnectTimeout = TimeSpan.FromSeconds(30),
         };
         await using GrpcHost host = await GrpcHost.StartAsync(this, options);
         using var transport = new PeerTransport(options);

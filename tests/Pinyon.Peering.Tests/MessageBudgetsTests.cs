@@ -336,7 +336,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     private async Task OwnerHoldsOneAsync(Task calling)
     {
-        while (Owners.RequestsTaken.Statistics.Bytes != Large)
+        while (Owners.RequestsTaken.Statistics.Bytes != Large || _ownersTime.UntilNext != CallLimits.StepTime)
         {
             calling.IsCompleted.ShouldBeFalse();
             await Task.Yield();

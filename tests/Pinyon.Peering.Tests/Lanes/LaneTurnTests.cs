@@ -7,6 +7,9 @@ using Pinyon.Peers;
 namespace Pinyon.Peering.Tests.Lanes;
 
 /// <summary>Continuations of callers on the thread that read their replies.</summary>
+/// <remarks>They block threads of the pool, so no other test runs beside them.</remarks>
+[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(LaneTurnTests))]
 public sealed class LaneTurnTests : IDisposable
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);

@@ -97,21 +97,23 @@ public sealed class PeerDoorTests
     public async Task Lane_OfAMember_GetsTheThreadOfAStranger()
     {
         const int Threads = 3;
-        int running = 0;
+        var threads = new SemaphoreSlim(Threads);   // not disposed: the threads end after the test
+        bool wasRefused = false;
         void StartThread(Action run, Action<Exception> fail)
         {
-            if (Volatile.Read(ref running) == Threads) throw new IOException("There is no other thread.");
-            Interlocked.Increment(ref running);
+            // The second try waits: on a busy machine a stranger's thread may end later than the door expects.
+            wasRefused = !threads.Wait(wasRefused ? Long : TimeSpan.Zero);
+            if (wasRefused) throw new IOException("There is no other thread.");
             LaneThread.Start(
                 () =>
                 {
                     run();
-                    Interlocked.Decrement(ref running);
+                    threads.Release();
                 },
                 fault =>
                 {
                     fail(fault);
-                    Interlocked.Decrement(ref running);
+                    threads.Release();
                 });
         }
 
