@@ -73,11 +73,13 @@ public sealed class PinyonNodeTests
         var tick = new TaskCompletionSource();
         PinyonNode node = Start(transport, new BusyTimers(tick.Task));
 
-        Task both = Task.WhenAll(node.DisposeAsync().AsTask(), node.DisposeAsync().AsTask());
+        Task first = node.DisposeAsync().AsTask();
+        Task second = node.DisposeAsync().AsTask();
 
+        second.IsCompleted.ShouldBeFalse();
         await node.Group("default").GetAsync(TestCluster.KeysOf(node, "a").First(), CancellationToken.None);
         tick.SetResult();
-        await both;
+        await Task.WhenAll(first, second);
         transport.Open.ShouldBe(0);
     }
 

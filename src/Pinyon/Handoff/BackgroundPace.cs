@@ -15,8 +15,9 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
     //
     //   this node leaves                            it loses what it has not brought in time
     //   the receiver answers for the slots too      the two can differ until the pass is over
+    //   the receiver was cut off for long           what its side has written is hidden until then (Absences)
     //   a member is down, or has just gone          the refill of replicas waits for this pass
-    //   members change                              so does the next handoff
+    //   members change                              the next handoff waits for this pass
     //   a minute has passed                         spare replicas last only five (SpareReplicas)
 
     /// <summary>A quarter of a millisecond of work.</summary>
@@ -33,8 +34,9 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
     private readonly Pace _pace = new(BytesPerSecond, node.TimeProvider);
     private readonly Lock _lock = new();
 
-    /// <summary>Names of new members that shall own slots of this node, until the first pass to them.</summary>
-    private readonly HashSet<string> _joiners = [];
+    /// <summary>Names of the members that get slots of this node by a join, until the first pass to them. In a large
+    /// cluster old members are among them.</summary>
+    private readonly HashSet<string> _receivers = [];
 
     private ImmutableArray<Member> _members = [];
     private long _lastGone = -Minute;
@@ -47,15 +49,21 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
     /// <param name="planned">The view by which it was planned.</param>
     public void Begin(SlotMoves moves, ClusterView planned)
     {
-        string[] receivers = [.. moves.All.Select(move => move.To.Member.Name)];
+        string[] names = [.. moves.All.Select(move => move.To.Member.Name)];
         lock (_lock)
         {
             long now = node.Time.Now;
-            bool isSlow = _joiners.IsSupersetOf(receivers) && planned.Members == _members
+            bool isSlow = _receivers.IsSupersetOf(names) && planned.Members == _members
                 && now - _lastGone >= Minute && !planned.Links.Any(IsInTrouble);
-            _joiners.ExceptWith(receivers);
+            _receivers.ExceptWith(names);
             Volatile.Write(ref _slowUntil, isSlow ? now + Minute : 0);
         }
+    }
+
+    /// <summary>A member is not new: it returns after a split.</summary>
+    public void NoteReturn(MemberLink link)
+    {
+        lock (_lock) _receivers.Remove(link.Member.Name);
     }
 
     /// <summary>Lets the rest of the pass move at full speed.</summary>
@@ -79,13 +87,18 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
             if (before.Links.Any(link => link.Member.Weight > 0 && after.Find(link.Member.Name) is null))
             {
                 _lastGone = node.Time.Now;
-                _joiners.Clear();
+                _receivers.Clear();
             }
-
-            _joiners.UnionWith(after.Links
-                .Where(link => before.Find(link.Member.Name) is null && !(before.Mine & after.OwnedBy(link)).IsEmpty)
-                .Select(link => link.Member.Name));
+            else if (after.Links.Any(IsNew))
+            {
+                _receivers.UnionWith(after.Links.Where(GetsSlots).Select(link => link.Member.Name));
+            }
         }
+
+        bool IsNew(MemberLink link) => before.Find(link.Member.Name) is null;
+
+        bool GetsSlots(MemberLink link) =>
+            !(after.OwnedBy(link) & (IsNew(link) ? before.Mine : before.Mine & before.Owned)).IsEmpty;
     }
 
     void IViewObserver.Noticed(MemberLink link)

@@ -138,7 +138,7 @@ internal sealed class ReplicaRefill(
                     ? known
                     : new Replica(known.Instance, SlotSet.Empty, link.Missed.Forgotten);
                 _known[link] = now;
-                SlotSet missing = SlotsOf(view, link) - now.Whole;
+                SlotSet missing = SlotsOf(view, link) - now.Whole - view.OwnedBy(link);   // SlotGives brings those
                 if (!missing.IsEmpty) return new SlotMove(link, missing, now.Instance);
             }
 

@@ -282,6 +282,7 @@ internal sealed class SlotGives(
     {
         foreach (SlotGive warning in absences.WarningsOf(link.Member.Name, slots))
         {
+            Pace.NoteReturn(link);
             if (await AskAsync(link, warning) is not { Status: PeerStatus.Found }) return null;
         }
 

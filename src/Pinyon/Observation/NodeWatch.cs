@@ -2,8 +2,8 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Observation;
 
-/// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count. And
-/// how far the node is while it awaits slots.</summary>
+/// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count. Also
+/// logs progress while the node awaits slots.</summary>
 internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObservedNode observed)
 {
     private const int LooksPerProgressLine = 5;

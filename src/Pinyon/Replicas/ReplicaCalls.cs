@@ -104,7 +104,7 @@ internal sealed class ReplicaCalls(
         CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
 
     /// <inheritdoc cref="ReplicaEntries.IsProvisional"/>
-    public bool IsProvisional(CacheKey key) => entries.IsProvisional(key);
+    public bool IsProvisional(in ReplicaWrite write) => entries.IsProvisional(write);
 
     /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
     public void Dispose() => _ended.Cancel();

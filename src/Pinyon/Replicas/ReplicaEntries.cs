@@ -135,8 +135,9 @@ internal sealed class ReplicaEntries(
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
-    /// <summary>Whether what is here of a key was loaded in place of its owner.</summary>
-    public bool IsProvisional(CacheKey key) => reader.Peek(key, out KeptEntry kept).Version != 0 && kept.IsProvisional;
+    /// <summary>Whether the entry of this version was loaded in place of its owner.</summary>
+    public bool IsProvisional(in ReplicaWrite write) =>
+        reader.Peek(write.Key, out KeptEntry kept).Version == write.Version && kept.IsProvisional;
 
     /// <summary>Lets a load in place of the owner lose against what it did not see, although its version is higher
     /// (R3): forgets it if it is here, and refuses it if it arrives.</summary>

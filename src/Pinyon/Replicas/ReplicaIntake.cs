@@ -39,7 +39,8 @@ internal sealed class ReplicaIntake(
         if (!Takes(request, view, slot)) return new PeerResult(PeerStatus.Moved, Owner: view.HolderOf(slot));
         if (floors.HasLeftovers(slot)) return new PeerResult(PeerStatus.Busy);
 
-        if (replicas.HasLoader && !entries.SettleProvisional(item)) return new PeerResult(PeerStatus.Stored);
+        uint flags = view.States[slot] is SlotState.Awaited ? SlotAwaited : 0;
+        if (replicas.HasLoader && !entries.SettleProvisional(item)) return new(PeerStatus.Stored, Flags: flags);
 
         // If this node holds the slot, it has made removals that the sender cannot know.
         PeerResult result = view.IsMine(slot)
@@ -56,7 +57,7 @@ internal sealed class ReplicaIntake(
         bool isInstead = result.Status is PeerStatus.ConditionFailed && !view.IsMine(slot)
             && view.LinkToOwner(slot) is { } owner && result.Version <= owner.LastInstead;
         if (isInstead) return new PeerResult(PeerStatus.Busy, Version: result.Version);
-        return view.States[slot] is SlotState.Awaited ? result with { Flags = SlotAwaited } : result;
+        return result with { Flags = flags };
     }
 
     // A stand-in's write for a slot that this node awaits goes to the holder too: the slot may never arrive here.

@@ -51,7 +51,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     {
         var windows = moves.All.ToDictionary(
             move => move.To, move => new PassWindow(writes => BringAsync(move, writes, moves), moves.Pace, node));
-        var found = new Found(moves, windows);
+        var found = new Found(moves, windows, calls);
         FindHottest(found);
         ulong position = 0;
         do
@@ -98,14 +98,13 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         move.To.Missed.Add(calls, writes);
     }
 
-    // Older entries are a replica's, and the owner may have removed them since. A stand-in's load is no write: if it
-    // expired on its way, it would go as a removal of what the owner has.
+    // Older entries are a replica's, and the owner may have removed them since.
     private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
     {
         ulong since = owner.Missed.OwedSince(calls);
         SlotSet forHolder = owner.Missed.ForHolder.Slots;
         return [.. all
-            .Where(write => write.Version >= since && !calls.IsProvisional(write.Key))
+            .Where(write => write.Version >= since)
             .Select(write => write with { IsInstead = true, IsForHolder = forHolder.Contains(write.Key.Slot) })];
     }
 
@@ -126,8 +125,11 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
     }
 
     /// <summary>What a step of the pass has found.</summary>
-    private sealed class Found(SlotMoves moves, Dictionary<MemberLink, PassWindow> windows) : IEntryFilter, IScanSink
+    private sealed class Found(SlotMoves moves, Dictionary<MemberLink, PassWindow> windows, ReplicaCalls calls)
+        : IEntryFilter, IScanSink
     {
+        private readonly bool _isOwed = moves.All is [{ IsInstead: true }];
+
         public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             moves.NextHolderOf(KeySlot.Of(key)) is null ? 0u : 1u;
 
@@ -141,6 +143,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         public void Add(in ReplicaWrite write)
         {
+            // A stand-in's load is not owed. If it expired on its way, it would be sent as a removal of the key.
+            if (_isOwed && calls.IsProvisional(write)) return;
             if (moves.NextHolderOf(write.Key.Slot) is { } next) windows[next].Add(write);
         }
     }

@@ -64,6 +64,46 @@ public sealed class HandoffPaceTests
         });
 
     [Fact]
+    public void Join_WithReplicasOfAMemberThatWasListedBeforeItStarted_BringsEachEntryOnce() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(1_000)];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "short");
+            int brought = 0;
+            cluster.Transport.BeforeDelivery = (to, request) =>
+            {
+                if (request.Operation is PeerOperation.Replicate && to.Name is "c") brought += request.Items.Length;
+                return new(cluster.PassAsync(1));
+            };
+
+            await cluster.ChangeAsync("abc");
+            cluster.Start("c", "abc");
+            await cluster.PassAsync(10_000);
+
+            brought.ShouldBeInRange(1_000, 1_200);   // a few hot keys come first, and again in the scan
+        });
+
+    [Fact]
+    public void Slots_OfAMemberThatMustDropItsOldEntries_ReturnAtFullSpeed() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000)];
+            await cluster.CutOffAsync('c', "ab");
+            foreach (char name in "ab") cluster.SetAt(name, "ab");
+            cluster.SetAt('c', "c");
+            await cluster.PassAsync(70_000);
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "short");
+            CacheKey[] others = [.. ChangingCluster.KeysOf(("ab", 'a')).Take(40_000)];
+            foreach (CacheKey key in others) await cluster.On('a').RemoveAsync($"{{{key}}}gone");
+
+            cluster.SetLinks("c", "ab", InProcessLink.Up);
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
     public void Join_OfAMemberThatTakesTheHolderForLost_GoesOnAtFullSpeed() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
@@ -107,7 +147,7 @@ public sealed class HandoffPaceTests
             await cluster.CutOffAsync('a', "c");
             cluster.SetAt('a', "a");
             if (listOfOwner != "ac") cluster.SetAt('c', listOfOwner);
-            await cluster.PassAsync(20_000);
+            await cluster.PassAsync(70_000);
             foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
             {
                 await cluster.SetAsync('a', key, "short");
