@@ -54,7 +54,7 @@ internal sealed class EtcdEndpoints : IDisposable
         X509Certificate2Collection authorities = [];
         if (options.AuthorityFile is { } authority)
         {
-            // Without one, the connection would trust the system's authorities.
+            // With an empty file, the connection would trust the system's authorities.
             authorities.ImportFromPemFile(authority);
             if (authorities.Count == 0) throw new IOException($"{authority} has no certificate in PEM format.");
         }

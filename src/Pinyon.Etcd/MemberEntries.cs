@@ -47,7 +47,7 @@ internal sealed class MemberEntries(string cluster)
                 ? new Member(name, entry.Address, entry.Weight)
                 {
                     Instance = Convert.ToUInt64(entry.Instance, 16),
-                    State = entry.State,
+                    State = entry.State is MemberState.Suspect ? MemberState.Alive : entry.State,
                     Zone = entry.Zone,
                     Protocol = entry.Protocol,
                     Doors = DoorsOf(entry),

@@ -30,6 +30,27 @@ public sealed class PeerTransportTests : IAsyncLifetime
         await _host.DisposeAsync();
     }
 
+    // One member to which no link can be made would block every change of the members.
+    [Fact]
+    public void Connect_ToAnyAddressThatOthersCanName_DoesNotThrow()
+    {
+        string[] parts =
+        [
+            "a", "0", "1", "9", "255", "0x", "xn--", "-", "_", ".", ":", "::", "fe80", "%", "eth0", "/", "@", "#", "?",
+            "\\", " ", "\0", "[", "]", "é", "ß", "\u3002", "\u200d", "\u202e", "\ud800", "\uff0f", "\ufffe", "\u2100",
+        ];
+        var random = new Random(1);
+        for (int i = 0; i < 20_000; i++)
+        {
+            string host = string.Concat(random.GetItems(parts, random.Next(1, 6)));
+            string address = (i % 3) switch { 0 => $"{host}:1", 1 => $"[{host}]:1", _ => $"[::1{host}]:1" };
+            if (!HostPort.TryParse(address, out _)) continue;
+            Should.NotThrow(
+                () => ((IPeerTransport)_transport).Connect(new Member("node1", address)).Dispose(),
+                Uri.EscapeDataString(address));
+        }
+    }
+
     [Fact]
     public async Task Ask_EachOperation_ArrivesWithItsHeader()
     {

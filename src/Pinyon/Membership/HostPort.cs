@@ -7,7 +7,7 @@ namespace Pinyon.Membership;
 /// <summary>
 /// A host and a TCP port, written <c>host:port</c>; an IPv6 address stands in brackets, <c>[::1]:7946</c>.
 /// </summary>
-/// <param name="Host">A host name or an IP address, without brackets.</param>
+/// <param name="Host">A host name in ASCII, or an IP address without brackets.</param>
 /// <param name="Port">1 to 65535.</param>
 public readonly record struct HostPort(string Host, int Port)
 {
@@ -30,7 +30,10 @@ public readonly record struct HostPort(string Host, int Port)
         string host = text![..colon];
         bool bracketed = host.StartsWith('[') && host.EndsWith(']');
         host = bracketed ? host[1..^1] : host;
-        UriHostNameType kind = Uri.CheckHostName(host);
+
+        // CheckHostName accepts further characters, of which no URL can be made.
+        bool isPlain = host.All(static letter => char.IsAsciiLetterOrDigit(letter) || "-._:%".Contains(letter));
+        UriHostNameType kind = isPlain ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
         if (kind is UriHostNameType.Unknown or UriHostNameType.Basic || bracketed != (kind is UriHostNameType.IPv6))
         {
             return false;

@@ -24,6 +24,9 @@ internal sealed class SlotTable
     /// </summary>
     public const int VirtualNodes = 512;
 
+    /// <summary>40 MB. Above a total weight of 10,000, each unit gets fewer.</summary>
+    public const int MostVirtualNodes = 10_000 * VirtualNodes;
+
     /// <summary>What a member may own, in percent of its share by weight. Lower is more even, and moves more.</summary>
     public const int CapPercent = 110;
 
@@ -51,7 +54,8 @@ internal sealed class SlotTable
         _first = this;
         Members = members;
         Fingerprint = FingerprintOf(members);
-        _ring = new CappedRing(members, VirtualNodes, capPercent);
+        int weight = Math.Max(1, members.Members.Sum(member => member.Weight));
+        _ring = new CappedRing(members, Math.Clamp(MostVirtualNodes / weight, 1, VirtualNodes), capPercent);
         _owners = _ring.Deal([]);
         _replicas = new ushort[]?[members.Members.Length];
     }

@@ -107,7 +107,7 @@ public sealed class RoomTests
             "Pinyon.AspNetCore.Directories", "Pinyon.Membership.Dns"),
         new("Pinyon.Etcd",
             Membership, "Pinyon.Etcd.Wire", "Pinyon.AspNetCore", "Pinyon.AspNetCore.Directories",
-            "Pinyon.AspNetCore.Configuration.SectionReader"),
+            "Pinyon.AspNetCore.Configuration.SectionReader", "Pinyon.Observation.QuietLogger"),
         new("Pinyon.Etcd.Wire"),
         new("Pinyon.AspNetCore.Distributed",
             Face, Serialization, "Pinyon.Groups.SecondLevel", "Pinyon.Blocking", "Pinyon.AspNetCore.PinyonOptions",

@@ -98,6 +98,20 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Outdated rumors that wait to be passed on",
+            Bound = "{MemberTable.MaxMembers}",
+            WhenFull = "They are dropped",
+            Test = "GossipLimitsTests.Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp",
+        },
+        new()
+        {
+            Resource = "Virtual nodes of the ring, 8 bytes each",
+            Bound = "{SlotTable.MostVirtualNodes}",
+            WhenFull = "Each member gets fewer",
+            Test = "SlotTableTests.Table_OfManyHeavyMembers_TakesBoundedMemory",
+        },
+        new()
+        {
             Resource = "What is known of a member",
             Bound = "{Member.MaxNameLength} characters of its name and of its zone, {GossipCodec.MaxDoorText} of the "
                 + "names and addresses of its doors, which are {GossipCodec.MaxDoors} at most",

@@ -92,6 +92,19 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
+    public void Member_WhoseDeadAddressStaysListed_Moves()
+    {
+        _living["10.0.0.9"] = "b";
+        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+
+        _living.Remove("10.0.0.9");
+        _living["10.0.0.8"] = "b";
+        for (int i = 0; i < 2; i++) Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.8:7946");
+    }
+
+    [Fact]
     public void Address_ThatAnotherMemberGot_IsAskedAgainWithinAMinute()
     {
         Answer("10.0.0.1", "10.0.0.2");

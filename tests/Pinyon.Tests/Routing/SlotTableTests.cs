@@ -13,6 +13,18 @@ public sealed class SlotTableTests
         table.SlotsByMember().ShouldBe([KeySlot.Count]);
     }
 
+    [Fact]
+    public void Table_OfManyHeavyMembers_TakesBoundedMemory()
+    {
+        MembershipSnapshot members = Clusters.Weighted(500, _ => 100, "heavy-");
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        var table = new SlotTable(members);
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(50 << 20);
+        table.SlotsByMember().ShouldAllBe(slots => slots > 0);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

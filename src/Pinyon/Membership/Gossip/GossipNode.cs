@@ -37,6 +37,7 @@ internal sealed class GossipNode
     private readonly Prober _prober;
     private readonly OwnRecord _own;
     private bool _isAlone;
+    private long? _aloneAt;
     private long _suspicions;
     private long _last;
     private long _time;
@@ -103,6 +104,12 @@ internal sealed class GossipNode
     {
         Advance(now);
         if (Rival is not null) return [];
+        if (_time >= _aloneAt)
+        {
+            _isAlone = true;
+            _own.Introduce(_time);
+        }
+
         _own.Tick(_time);
         foreach (Rumor overdue in _table.FindOverdue(_time)) Learn(overdue.As(MemberState.Dead));
         if (_prober.Tick(_time) is { } suspect)
@@ -123,12 +130,7 @@ internal sealed class GossipNode
         if (Rival is not null) return [];
         if (message.From.Instance == _own.Rumor.Member.Instance)
         {
-            if (_seeds.Count == 1)
-            {
-                _isAlone = true;   // the only seed is this node, by another of its addresses
-                _own.Introduce(_time);
-            }
-
+            if (_seeds.Count == 1) _aloneAt ??= _time + GossipTimes.OwnSeed;
             return [];
         }
 
@@ -157,7 +159,9 @@ internal sealed class GossipNode
     public IReadOnlyList<Outgoing> Leave(long now)
     {
         Advance(now);
+        if (Rival is not null) return [];   // others would take it for the leave of the node that has the name
         _own.Leave(_time);
+        if (!IsIntroduced) return [];
         foreach (Member member in _table.Pick(Farewells, _random)) _outbox.Spread(GossipPeer.Of(member), _own.Rumor);
         return _outbox.Take();
     }

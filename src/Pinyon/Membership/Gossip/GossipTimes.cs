@@ -47,6 +47,9 @@ internal static class GossipTimes
     /// <summary>… and how often it asks its seeds until then.</summary>
     public const long JoinContact = 500;
 
+    /// <summary>How long it waits if its only seed leads to itself: that may be a name of all members.</summary>
+    public const long OwnSeed = 1_000;
+
     /// <summary>Seeds and dead members are contacted for ever: after this time at first, then after twice as long
     /// …</summary>
     public const long FirstContact = 1_000;

@@ -36,13 +36,13 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
     /// <summary>Lets others hear of this node, unless its name may belong to another one.</summary>
     public void Introduce(long now)
     {
-        if (IsIntroduced || _other is not null) return;
+        if (IsIntroduced || _other is not null || Rumor.State is MemberState.Left) return;
         IsIntroduced = true;
-        Publish(Rumor, now);
+        Change(Rumor, now);
     }
 
-    /// <summary>Says that this node goes.</summary>
-    public void Leave(long now) => Publish(Rumor.As(MemberState.Left), now);
+    /// <summary>Says that this node goes, if others have heard of it.</summary>
+    public void Leave(long now) => Change(Rumor.As(MemberState.Left), now);
 
     /// <summary>Takes a rumor about this node's name.</summary>
     /// <returns>Whether it said that this process does not live.</returns>
@@ -90,16 +90,13 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
         }
     }
 
-    private void Raise(Rumor above, long now)
-    {
-        var raised = new Rumor(Rumor.Member, Math.Max(above.Incarnation, Rumor.Incarnation) + 1);
-        if (IsIntroduced) Publish(raised, now);
-        else Rumor = raised;
-    }
+    private void Raise(Rumor above, long now) =>
+        Change(new Rumor(Rumor.Member, Math.Max(above.Incarnation, Rumor.Incarnation) + 1), now);
 
-    private void Publish(Rumor rumor, long now)
+    private void Change(Rumor rumor, long now)
     {
         Rumor = rumor;
+        if (!IsIntroduced) return;
         table.Learn(rumor, now);
         rumors.Add(rumor);
     }

@@ -9,10 +9,15 @@ internal sealed class RumorQueue(MemberTable table)
     /// <summary>Rumors by how often they were sent.</summary>
     private readonly List<Queue<Rumor>> _sent = [new()];
     private readonly List<(Rumor Rumor, int Sent)> _taken = [];
+    private long _added;
 
     public int Count => _sent.Sum(queue => queue.Count);
 
-    public void Add(Rumor rumor) => _sent[0].Enqueue(rumor);
+    public void Add(Rumor rumor)
+    {
+        if (++_added % MemberTable.MaxMembers == 0) DropOutdated();
+        _sent[0].Enqueue(rumor);
+    }
 
     /// <summary>Takes rumors for one message, as long as they fit into a number of bytes.</summary>
     public void Take(List<Rumor> rumors, int bytes)
@@ -22,7 +27,7 @@ internal sealed class RumorQueue(MemberTable table)
         {
             while (bytes > 0 && _sent[sent].TryDequeue(out Rumor? rumor))
             {
-                if (sent >= limit || table.Find(rumor.Name)?.Repeats(rumor) != true) continue;
+                if (sent >= limit || !IsCurrent(rumor)) continue;
                 bytes -= rumor.Bytes.Length;
                 rumors.Add(rumor);
                 _taken.Add((rumor, sent + 1));
@@ -36,5 +41,13 @@ internal sealed class RumorQueue(MemberTable table)
         }
 
         _taken.Clear();
+    }
+
+    private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.Repeats(rumor) == true;
+
+    // Take does not reach them while new rumors fill every message.
+    private void DropOutdated()
+    {
+        for (int sent = 0; sent < _sent.Count; sent++) _sent[sent] = new(_sent[sent].Where(IsCurrent));
     }
 }

@@ -30,6 +30,22 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
+    public void Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp()
+    {
+        var table = new MemberTable();
+        var queue = new RumorQueue(table);
+
+        for (ulong incarnation = 1; incarnation <= 3 * MemberTable.MaxMembers; incarnation++)
+        {
+            var rumor = new Rumor(new Member("restless", "10.0.0.3:1"), incarnation);
+            table.Learn(rumor, 0);
+            queue.Add(rumor);
+        }
+
+        queue.Count.ShouldBeInRange(1, MemberTable.MaxMembers + 1);
+    }
+
+    [Fact]
     public void Receive_MorePingRequestsThanCanWait_LeavesOutTheRest()
     {
         var rumor = new Rumor(new Member("subject", "10.0.0.3:1"), 1);

@@ -153,16 +153,51 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_WithItselfByAnotherNameAsOnlySeed_IsAloneAtOnce()
+    public void Start_WithItselfByAnotherNameAsOnlySeed_IsAloneAfterASecond()
     {
         var world = new GossipWorld(7);
         HostPort alias = world.NextAddress();
 
         SimulatedMember alone = world.Start("alone", alias);
         world.Alias(alias, alone);
-        world.Run(200);
+        world.Run(1_300);
 
-        alone.Node.IsIntroduced.ShouldBeTrue();
+        alone.Node.HasJoined.ShouldBeTrue();
+    }
+
+    [Fact]
+    public void Start_WithOneSeedThatNamesAllMembersAndItself_WaitsForTheOthers()
+    {
+        var world = new GossipWorld(7);
+        world.StartMany(3);
+        SimulatedMember older = world.Running[1];
+        HostPort service = world.NextAddress();
+        SimulatedMember younger = world.Start(older.Self.Name, service);
+        world.Alias(service, younger);   // its own message comes first
+        world.Run(200);
+        younger.Node.HasJoined.ShouldBeFalse();
+
+        world.Alias(service, world.Running[0]);
+        world.Run(5_000);
+
+        younger.Node.Rival.ShouldBe(older.Self);
+        older.Node.Rival.ShouldBeNull();
+    }
+
+    [Fact]
+    public void Leave_OfANodeWhoseNameIsTaken_DisturbsNobody()
+    {
+        var world = new GossipWorld(1);
+        world.StartMany(3);
+        SimulatedMember[] others = [.. world.Running];
+        SimulatedMember younger = world.Start(others[1].Self.Name, others[0].Address);
+        world.Run(5_000);
+        long changes = others[0].Node.Changes;
+
+        world.Leave(younger);
+        world.Run(5_000);
+
+        others[0].Node.Changes.ShouldBe(changes);
     }
 
     [Fact]
