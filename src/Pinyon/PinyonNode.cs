@@ -250,7 +250,12 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             new ScanCalls(caller, _views, _node));
     }
 
-    private void LookForTrouble() => _watch.Look(Statistics, Ring, View.TakeOtherRing(), _node.Time.Now);
+    private void LookForTrouble()
+    {
+        NodeStatistics now = Statistics;
+        _watch.Look(now, Ring, View.TakeOtherRing(), _node.Time.Now);
+        if (!IsLeaving) _watch.LogProgress(now.Handoff.SlotsAwaited);
+    }
 
     private void Tick()
     {

@@ -35,7 +35,7 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
     private readonly Lock _lock = new();
 
     /// <summary>Names of the members that get slots of this node by a join, until the first pass to them. In a large
-    /// cluster old members are among them.</summary>
+    /// cluster the ring's cap also moves slots to existing members.</summary>
     private readonly HashSet<string> _receivers = [];
 
     private ImmutableArray<Member> _members = [];

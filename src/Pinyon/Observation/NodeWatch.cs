@@ -44,10 +44,10 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObserved
         _clocksAhead.Look(node.ClocksAhead, now);
         _refused.Look(node.Messages.Refused, now);
         _groups.Look(counters.MissingGroups.Value, now);
-        LogProgress(node.Handoff.SlotsAwaited);
     }
 
-    private void LogProgress(long awaited)
+    /// <summary>Logs that slots are still awaited, or have arrived. Called about once a second.</summary>
+    public void LogProgress(long awaited)
     {
         if (awaited == 0)
         {

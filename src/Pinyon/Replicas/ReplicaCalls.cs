@@ -103,8 +103,8 @@ internal sealed class ReplicaCalls(
     public Task<IReadOnlyList<ReplicaWrite>> BringAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
 
-    /// <inheritdoc cref="ReplicaEntries.IsProvisional"/>
-    public bool IsProvisional(in ReplicaWrite write) => entries.IsProvisional(write);
+    /// <inheritdoc cref="ReplicaEntries.MayBeProvisional"/>
+    public bool MayBeProvisional(in ReplicaWrite write) => entries.MayBeProvisional(write);
 
     /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
     public void Dispose() => _ended.Cancel();
@@ -133,6 +133,7 @@ internal sealed class ReplicaCalls(
         }
     }
 
+    // Then both members answer for the slot, and the rest has to move at full speed.
     private bool HoldsMovingSlot(MemberLink receiver, in ReplicaWrite write, PeerResult? result) =>
         result is { Status: PeerStatus.Stored or PeerStatus.ConditionFailed, Flags: not ReplicaIntake.SlotAwaited }
         && moves.NextHolderOf(write.Key.Slot) == receiver;

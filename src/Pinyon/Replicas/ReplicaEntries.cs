@@ -135,9 +135,12 @@ internal sealed class ReplicaEntries(
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
-    /// <summary>Whether the entry of this version was loaded in place of its owner.</summary>
-    public bool IsProvisional(in ReplicaWrite write) =>
-        reader.Peek(write.Key, out KeptEntry kept).Version == write.Version && kept.IsProvisional;
+    /// <summary>Whether the entry of this version was loaded in place of its owner, or is gone.</summary>
+    public bool MayBeProvisional(in ReplicaWrite write)
+    {
+        ulong version = reader.Peek(write.Key, out KeptEntry kept).Version;
+        return version == 0 || (version == write.Version && kept.IsProvisional);
+    }
 
     /// <summary>Lets a load in place of the owner lose against what it did not see, although its version is higher
     /// (R3): forgets it if it is here, and refuses it if it arrives.</summary>

@@ -73,7 +73,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         {
             var key = new CacheKey(hot.Key);
             if (!store.TryPin(key.Entry, node.Time.Now, out EntryPin? pin)) continue;
-            using (pin) found.Add(new ReplicaWrite(key, pin.Info.Version));
+            using (pin) found.Add(new ReplicaWrite(key, pin.Info.Version), hasPrefix: pin.Info.Mark);
         }
     }
 
@@ -135,16 +135,17 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         public void Visit(scoped in ScannedEntry entry)
         {
-            Add(new ReplicaWrite(new CacheKey(entry.Key.ToArray()), entry.Info.Version, entry.Info.IsTombstone)
+            var write = new ReplicaWrite(new CacheKey(entry.Key.ToArray()), entry.Info.Version, entry.Info.IsTombstone)
             {
                 Bytes = entry.Info.IsTombstone ? 0 : entry.Key.Length + (int)entry.Info.Length,
-            });
+            };
+            Add(write, hasPrefix: entry.Info is { Mark: true, IsTombstone: false });
         }
 
-        public void Add(in ReplicaWrite write)
+        public void Add(in ReplicaWrite write, bool hasPrefix)
         {
             // A stand-in's load is not owed. If it expired on its way, it would be sent as a removal of the key.
-            if (_isOwed && calls.IsProvisional(write)) return;
+            if (_isOwed && hasPrefix && calls.MayBeProvisional(write)) return;
             if (moves.NextHolderOf(write.Key.Slot) is { } next) windows[next].Add(write);
         }
     }

@@ -28,7 +28,7 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
         lock (_starting)
         {
             if (!_isStarted) new Thread(Run) { Name = "pinyon lane watch", IsBackground = true }.UnsafeStart();
-            _isStarted = true;   // not if the system had no thread
+            _isStarted = true;   // stays false if the thread cannot start
         }
 
         _turns.TryAdd(turn, 0);
