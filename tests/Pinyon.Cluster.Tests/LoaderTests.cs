@@ -12,6 +12,7 @@ public sealed class LoaderTests
         await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             "--groups", $"users={origin.Address}u/{{key}}", "--request-timeout", "30s");
+        await cluster.ConnectedAsync();
 
         Task<HttpResponseMessage>[] callers =
         [
@@ -34,6 +35,7 @@ public sealed class LoaderTests
         await using var origin = new Origin();
         origin.Answer();
         await using LocalCluster cluster = await LocalCluster.StartAsync("--groups", $"users={origin.Address}{{key}}");
+        await cluster.ConnectedAsync();
 
         foreach (ServerNode node in cluster.Nodes)
         {

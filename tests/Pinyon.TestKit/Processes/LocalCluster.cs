@@ -65,6 +65,18 @@ internal sealed class LocalCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until no node stands in for another one that started later, and all slots are in place.</summary>
+    public async Task ConnectedAsync()
+    {
+        foreach (ServerNode node in Nodes)
+        {
+            await UntilAsync(node, "reach all members", async () =>
+                (await StatisticsAsync(node)).GetProperty("node").GetProperty("linksDown").GetInt64() == 0);
+        }
+
+        await SettledAsync();
+    }
+
     /// <summary>The fingerprint of a node's slot table.</summary>
     public async Task<string> RingAsync(ServerNode node)
     {
