@@ -114,10 +114,11 @@ public sealed class PinyonOptions
     public long MaxInFlightBytes { get; set; } = new PeeringOptions().MaxInFlightBytes;
 
     /// <summary>
-    /// How long a node that ends brings its entries to the other members at most; default 30 s. Lower ends sooner, and
-    /// loses what is not there yet. The host waits no longer than its own <c>ShutdownTimeout</c>.
+    /// How long a node that ends brings its entries to the other members at most; default 25 s, zero to a day. Lower
+    /// ends sooner, and loses what is not there yet. It is part of the host's <c>ShutdownTimeout</c> (30 s), whose rest
+    /// is left for the application's requests.
     /// </summary>
-    public TimeSpan HandoffTime { get; set; } = TimeSpan.FromSeconds(30);
+    public TimeSpan HandoffTime { get; set; } = TimeSpan.FromSeconds(25);
 
     /// <inheritdoc cref="PinyonNodeOptions.HandoffBytesPerSecond"/>
     public long HandoffBytesPerSecond { get; set; }

@@ -33,7 +33,7 @@ try
 {
     await using WebApplication app = ServerHost.Build(options);
     using var systemd = SystemdNotifier.Start(app.Lifetime, app.Logger);
-    return await ServerHost.RunAsync(app, options);
+    return await ServerHost.RunAsync(app);
 }
 catch (Exception exception) when (StartFaults.Of(exception).Count > 0)
 {

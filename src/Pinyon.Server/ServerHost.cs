@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Pinyon.AspNetCore;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Etcd;
 using Pinyon.Membership;
 using Pinyon.Membership.Dns;
@@ -59,7 +60,7 @@ internal static class ServerHost
     /// <summary>Runs the node until a signal ends it. Its entries go to other members first, while it still answers
     /// clients; the time of the host's own end counts from then on.</summary>
     /// <returns>The exit code.</returns>
-    public static async Task<int> RunAsync(WebApplication app, ServerOptions options)
+    public static async Task<int> RunAsync(WebApplication app)
     {
         // A closed terminal is an ordinary stop. Under nohup the signal stays ignored.
         using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
@@ -80,10 +81,9 @@ internal static class ServerHost
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        using var limit = new CancellationTokenSource(options.HandoffTime, TimeProvider.System);
-        var node = app.Services.GetRequiredService<PinyonNode>();
-        await node.LeaveAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await app.Services.GetRequiredService<PeerPort>().LeaveAsync();
         await app.StopAsync();
+        var node = app.Services.GetRequiredService<PinyonNode>();
         return node.Membership is IJoinedMembership { NameTaken.IsCancellationRequested: true }
             ? ExitCodes.BadConfiguration
             : ExitCodes.Ok;

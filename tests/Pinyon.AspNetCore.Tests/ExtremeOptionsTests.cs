@@ -87,6 +87,7 @@ public sealed class ExtremeOptionsTests
         .. Of(nameof(PinyonOptions.MemoryBytes), Counts, (options, bytes) => options.MemoryBytes = bytes),
         .. Of(nameof(PinyonOptions.MaxInFlightBytes), Counts, (options, bytes) => options.MaxInFlightBytes = bytes),
         .. Of(nameof(PinyonOptions.RequestTimeout), Times, (options, time) => options.RequestTimeout = time),
+        .. Of(nameof(PinyonOptions.HandoffTime), Times, (options, time) => options.HandoffTime = time),
         .. Of(nameof(PinyonOptions.PeerSecretFile), Texts, (options, file) => options.PeerSecretFile = file),
         .. Of(nameof(PinyonOptions.PeerCertificate), Texts, (options, file) =>
             options.PeerCertificate = new PeerCertificateFiles(file!, file!, file!)),

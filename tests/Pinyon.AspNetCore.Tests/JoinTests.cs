@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.TestKit.Processes;
@@ -42,9 +43,40 @@ public sealed class JoinTests
         await first.StopAsync(Token);
     }
 
-    private static IHost Build(string name, int port, HostPort[] seeds)
+    [Fact]
+    public async Task Host_WhoseStartFailsAfterItHasJoined_BringsItsEntriesBack()
+    {
+        int[] ports = [Ports.Next(), Ports.Next()];
+        using IHost first = Build("a", ports[0], []);
+        await first.StartAsync(Token);
+        Group group = first.Services.GetRequiredService<PinyonNode>().Group("default");
+        string[] keys = [.. Enumerable.Range(0, 100).Select(i => $"key-{i}")];
+        foreach (string key in keys) await group.SetAsync(key, new CacheValue("v"u8.ToArray()), Token);
+        IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])], failsToStart: true);
+
+        await Should.ThrowAsync<IOException>(second.RunAsync(Token));
+
+        foreach (string key in keys) (await group.TryGetAsync(key, Token)).ShouldNotBeNull(key);
+        await first.StopAsync(Token);
+    }
+
+    [Theory]
+    [InlineData(-1)]
+    [InlineData(50)]
+    public async Task HandoffTime_ThatNoTimerTakes_IsRefusedAtTheStart(int days)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddPinyon(options => options.HandoffTime = TimeSpan.FromDays(days));
+        using IHost host = builder.Build();
+
+        (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token)))
+            .Message.ShouldContain("HandoffTime must be");
+    }
+
+    private static IHost Build(string name, int port, HostPort[] seeds, bool failsToStart = false)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        if (failsToStart) builder.Services.AddHostedService<FailingStart>();
         builder.Services.AddPinyon(options =>
         {
             options.Name = name;
@@ -61,5 +93,22 @@ public sealed class JoinTests
         {
             if (snapshot.Members.Select(member => member.Name).SequenceEqual(names)) return;
         }
+    }
+
+    /// <summary>Throws as soon as the node has its slots.</summary>
+    private sealed class FailingStart(PinyonNode node) : IHostedService
+    {
+        public async Task StartAsync(CancellationToken cancellationToken)
+        {
+            while (node.Statistics.Handoff.SlotsAwaited > 0)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                await Task.Yield();
+            }
+
+            throw new IOException("The database cannot be migrated.");
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -32,6 +32,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         .. OfIdentity(options),
         .. OfPort(options),
         .. OfMemory(options),
+        .. OfHandoff(options),
         .. options.HybridCaches.SelectMany(each => each.Value.Validate().Select(why => $"Group '{each.Key}': {why}")),
     ];
 
@@ -186,6 +187,13 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             yield return $"{inFlight} is {words.Size(options.MaxInFlightBytes)}, which with {memory} of "
                 + $"{words.Size(options.MemoryBytes)} is more than {left}.";
         }
+    }
+
+    private static IEnumerable<string> OfHandoff(PinyonOptions options)
+    {
+        if (options.HandoffTime >= TimeSpan.Zero && options.HandoffTime <= TimeSpan.FromDays(1)) yield break;
+        yield return $"{nameof(options.HandoffTime)} must be zero to a day, and is "
+            + $"{options.Words.Time(options.HandoffTime)}.";
     }
 
     private static bool IsNamed(PinyonOptions options) => Member.IsName(options.Name ?? "");

@@ -12,6 +12,11 @@ namespace Pinyon.AspNetCore.Hosting;
 internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
     : IHostedLifecycleService, IAsyncDisposable
 {
+    /// <summary>Whether other members may know this node, and it has yet to leave.</summary>
+    private bool _isMember;
+
+    private bool _hasStarted;
+
     public PeerServer? Server => server;
 
     /// <summary>Where this node joins and leaves; null = it has a list of members.</summary>
@@ -28,23 +33,44 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
     {
         if (server is null) return;
         await server.StartAsync(cancellationToken);
-        if (Membership is not null)
+        _isMember = true;
+        try
         {
-            await Membership.JoinAsync(cancellationToken);
-            Membership.NameTaken.Register(() => Lifetime?.StopApplication());
+            if (Membership is not null)
+            {
+                await Membership.JoinAsync(cancellationToken);
+                Membership.NameTaken.Register(() => Lifetime?.StopApplication());
+            }
+
+            if (Node is not null) await Node.JoinAsync(cancellationToken);
+        }
+        catch (NameTakenException)
+        {
+            _isMember = false;   // others would take its leave for that of the node that has the name
+            throw;
         }
 
-        if (Node is not null) await Node.JoinAsync(cancellationToken);
-        if (Node is { Self.Weight: 0 } && setup.Options.ChecksGroups) await CheckGroupsAsync(Node, cancellationToken);
+        if (Node is { Self.Weight: 0 } && setup.Options.ChecksGroups)
+        {
+            await ClusterGroups.CheckAsync(Node, setup.Options.Groups, setup.Logger, cancellationToken);
+        }
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    /// <summary>The entries go first, while this node still answers; then the others learn that it leaves.</summary>
-    public async Task StoppingAsync(CancellationToken cancellationToken)
+    public Task StartedAsync(CancellationToken cancellationToken)
     {
+        _hasStarted = true;
+        return Task.CompletedTask;
+    }
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
+
+    /// <summary>The entries go first, while this node still answers; then the others learn that it leaves. Only the
+    /// first call does something.</summary>
+    public async Task LeaveAsync(CancellationToken cancellationToken = default)
+    {
+        if (!Interlocked.Exchange(ref _isMember, false)) return;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(setup.Options.HandoffTime);
         if (Node is not null)
@@ -60,22 +86,11 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
     public Task StoppedAsync(CancellationToken cancellationToken) =>
         server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
 
-    public ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
+        // A host that fails to start is disposed without being stopped, and the node may have entries already.
+        if (!_hasStarted) await LeaveAsync();
         identity?.Dispose();
-        return server?.DisposeAsync() ?? default;
-    }
-
-    private async Task CheckGroupsAsync(PinyonNode node, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await ClusterGroups.CheckAsync(node, setup.Options.Groups, setup.Logger, cancellationToken);
-        }
-        catch when (Membership is not null)
-        {
-            await Membership.LeaveAsync();   // a host that fails to start is not stopped
-            throw;
-        }
+        if (server is not null) await server.DisposeAsync();
     }
 }

@@ -135,7 +135,7 @@ internal sealed record ServerOptions
         node.RequestTimeout = RequestTimeout;
         node.HandoffBytesPerSecond = HandoffRate;
         node.ChecksGroups = false;   // in a rolling update, any node may get a new group first
-        node.HandoffTime = TimeSpan.Zero;   // ServerHost gives it away before the host ends
+        node.HandoffTime = HandoffTime;
         if (MembersFile is not null) return;   // a service follows it
         if (Join is { } seeds)
         {
