@@ -31,7 +31,7 @@ public readonly record struct HostPort(string Host, int Port)
         bool bracketed = host.StartsWith('[') && host.EndsWith(']');
         host = bracketed ? host[1..^1] : host;
 
-        // CheckHostName accepts further characters, of which no URL can be made.
+        // CheckHostName also accepts characters that are invalid in a URL.
         bool isPlain = host.All(static letter => char.IsAsciiLetterOrDigit(letter) || "-._:%".Contains(letter));
         UriHostNameType kind = isPlain ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
         if (kind is UriHostNameType.Unknown or UriHostNameType.Basic || bracketed != (kind is UriHostNameType.IPv6))

@@ -41,7 +41,7 @@ internal static partial class NodeLog
     public static partial void Late(ILogger logger, long count);
 
     [LoggerMessage(14, LogLevel.Warning,
-        "Large messages to or from members that found no room in time: {Count}. Raise MaxInFlightBytes.")]
+        "Large messages that timed out waiting for the message budget: {Count}. Raise MaxInFlightBytes.")]
     public static partial void NoRoom(ILogger logger, long count);
 
     [LoggerMessage(18, LogLevel.Information, "Bringing {Slots} slots to {Member}.")]

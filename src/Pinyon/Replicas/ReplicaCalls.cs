@@ -133,7 +133,7 @@ internal sealed class ReplicaCalls(
         }
     }
 
-    // Then both members answer for the slot, and the rest has to move at full speed.
+    // If true, both members answer for the slot, and the rest has to move at full speed.
     private bool HoldsMovingSlot(MemberLink receiver, in ReplicaWrite write, PeerResult? result) =>
         result is { Status: PeerStatus.Stored or PeerStatus.ConditionFailed, Flags: not ReplicaIntake.SlotAwaited }
         && moves.NextHolderOf(write.Key.Slot) == receiver;

@@ -24,7 +24,8 @@ internal sealed class SlotTable
     /// </summary>
     public const int VirtualNodes = 512;
 
-    /// <summary>40 MB. Above a total weight of 10,000, each unit gets fewer.</summary>
+    /// <summary>Limits the ring to 40 MB. Above a total weight of 10,000, and each time it doubles, the virtual nodes
+    /// are halved. A change of members that crosses such a step moves slots between all of them.</summary>
     public const int MostVirtualNodes = 10_000 * VirtualNodes;
 
     /// <summary>What a member may own, in percent of its share by weight. Lower is more even, and moves more.</summary>
@@ -55,7 +56,8 @@ internal sealed class SlotTable
         Members = members;
         Fingerprint = FingerprintOf(members);
         int weight = Math.Max(1, members.Members.Sum(member => member.Weight));
-        _ring = new CappedRing(members, Math.Clamp(MostVirtualNodes / weight, 1, VirtualNodes), capPercent);
+        int virtualNodes = Math.Min(1 << int.Log2(MostVirtualNodes / weight), VirtualNodes);
+        _ring = new CappedRing(members, virtualNodes, capPercent);
         _owners = _ring.Deal([]);
         _replicas = new ushort[]?[members.Members.Length];
     }

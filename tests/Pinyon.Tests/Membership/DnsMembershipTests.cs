@@ -99,9 +99,21 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
         _living.Remove("10.0.0.9");
         _living["10.0.0.8"] = "b";
-        for (int i = 0; i < 2; i++) Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
 
         Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.8:7946");
+    }
+
+    [Fact]
+    public void Member_WithTwoAddresses_StaysWhereItIsAfterALostProbe()
+    {
+        _living["10.0.0.8"] = _living["10.0.0.9"] = "b";
+        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+
+        _living.Remove("10.0.0.9");
+        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.9:7946");
     }
 
     [Fact]

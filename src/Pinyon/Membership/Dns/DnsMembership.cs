@@ -99,7 +99,8 @@ public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsync
         }
         catch (TimeoutException)
         {
-            _found.TrySetResult();
+            // A conflict that shows from now on is logged; one that came just now is this caller's.
+            if (!_found.TrySetResult()) await _found.Task;
             DnsLog.Incomplete(_logger, _name.Host);
         }
     }
@@ -160,25 +161,27 @@ public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsync
 
         // An address that was missing for a while may have another member when it comes back.
         foreach (IPAddress gone in _known.Keys.Except(addresses)) _known.Remove(gone);
-        IPAddress[] asked = [.. addresses.Where(address => asksAll || !IsSettled(address)).Distinct()];
+        IPAddress[] asked = [.. addresses.Where(address => asksAll || !_known.ContainsKey(address)).Distinct()];
         Member?[] found = await Task.WhenAll(asked.Select(AskAsync));
         for (int i = 0; i < asked.Length; i++)
         {
-            if (found[i] is { } member) _known[asked[i]] = member;
-            else if (HasMoved(asked[i], found)) _known.Remove(asked[i]);
+            if (found[i] is not { } member) continue;
+            if (_known.GetValueOrDefault(asked[i])?.Name != member.Name) await ForgetSilentAddressesAsync(member.Name);
+            _known[asked[i]] = member;
         }
 
         _members.Replace(MembersAt(addresses));
         return addresses.All(_known.ContainsKey);
     }
 
-    /// <summary>Whether a member is known at this address, and at no other.</summary>
-    private bool IsSettled(IPAddress address) => _known.TryGetValue(address, out Member? known)
-        && _known.Values.Count(member => member.Name == known.Name) == 1;
-
-    /// <summary>Whether the member that was at a silent address has answered at another one.</summary>
-    private bool HasMoved(IPAddress silent, Member?[] found) =>
-        _known.TryGetValue(silent, out Member? known) && Array.Exists(found, member => member?.Name == known.Name);
+    /// <summary>A member has answered at a new address, and DNS may still list its old one.</summary>
+    private async Task ForgetSilentAddressesAsync(string name)
+    {
+        foreach ((IPAddress address, _) in _known.Where(known => known.Value.Name == name).ToArray())
+        {
+            if (await AskAsync(address) is null) _known.Remove(address);
+        }
+    }
 
     /// <summary>In the same order each time: a member with two addresses must not move from one to the other.</summary>
     private IEnumerable<Member> MembersAt(IPAddress[] addresses) => addresses

@@ -45,7 +45,7 @@ internal sealed class RumorQueue(MemberTable table)
 
     private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.Repeats(rumor) == true;
 
-    // Take does not reach them while new rumors fill every message.
+    // Take never reaches outdated rumors while new ones fill every message.
     private void DropOutdated()
     {
         for (int sent = 0; sent < _sent.Count; sent++) _sent[sent] = new(_sent[sent].Where(IsCurrent));

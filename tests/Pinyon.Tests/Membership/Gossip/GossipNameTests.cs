@@ -105,6 +105,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         older.Node.Rival.ShouldBe(younger.Self);
         younger.Node.Rival.ShouldBeNull();
         world.Agree([.. world.Running.Except([older])]).ShouldBeTrue();
+        older.Node.Leave(older.Clock(world.Now)).ShouldBeEmpty();
     }
 
     [Fact]
