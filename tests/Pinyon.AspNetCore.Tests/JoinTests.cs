@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.TestKit.Processes;
@@ -60,6 +61,22 @@ public sealed class JoinTests
         await first.StopAsync(Token);
     }
 
+    [Fact]
+    public async Task Stop_WhileAnotherStopIsLeaving_WaitsForThatLeave()
+    {
+        int[] ports = [Ports.Next(), Ports.Next()];
+        using IHost first = Build("a", ports[0], []);
+        using IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])]);
+        await first.StartAsync(Token);
+        await second.StartAsync(Token);
+        var port = second.Services.GetRequiredService<PeerPort>();
+        Task leaving = port.StoppingAsync(Token);
+
+        await port.StoppingAsync(Token);
+
+        leaving.IsCompletedSuccessfully.ShouldBeTrue();
+    }
+
     [Theory]
     [InlineData(-1)]
     [InlineData(50)]
@@ -76,7 +93,6 @@ public sealed class JoinTests
     private static IHost Build(string name, int port, HostPort[] seeds, bool failsToStart = false)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        if (failsToStart) builder.Services.AddHostedService<FailingStart>();
         builder.Services.AddPinyon(options =>
         {
             options.Name = name;
@@ -84,6 +100,7 @@ public sealed class JoinTests
             options.PeerEndPoint = new IPEndPoint(IPAddress.Loopback, port);
             foreach (HostPort seed in seeds) options.Join.Add(seed);
         });
+        if (failsToStart) builder.Services.AddHostedService<FailingStart>();
         return builder.Build();
     }
 
@@ -95,10 +112,14 @@ public sealed class JoinTests
         }
     }
 
-    /// <summary>Throws as soon as the node has its slots.</summary>
-    private sealed class FailingStart(PinyonNode node) : IHostedService
+    /// <summary>Throws in the last step of the start, as soon as the node has its slots.</summary>
+    private sealed class FailingStart(PinyonNode node) : IHostedLifecycleService
     {
-        public async Task StartAsync(CancellationToken cancellationToken)
+        public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public async Task StartedAsync(CancellationToken cancellationToken)
         {
             while (node.Statistics.Handoff.SlotsAwaited > 0)
             {
@@ -109,6 +130,10 @@ public sealed class JoinTests
             throw new IOException("The database cannot be migrated.");
         }
 
+        public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -12,10 +12,12 @@ namespace Pinyon.AspNetCore.Hosting;
 internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
     : IHostedLifecycleService, IAsyncDisposable
 {
-    /// <summary>Whether other members may know this node, and it has yet to leave.</summary>
-    private bool _isMember;
+    private readonly Lock _lock = new();
 
-    private bool _hasStarted;
+    /// <summary>Whether other members may know this node.</summary>
+    private volatile bool _isMember;
+
+    private Task? _leave;
 
     public PeerServer? Server => server;
 
@@ -58,27 +60,15 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken)
-    {
-        _hasStarted = true;
-        return Task.CompletedTask;
-    }
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
 
-    /// <summary>The entries go first, while this node still answers; then the others learn that it leaves. Only the
-    /// first call does something.</summary>
-    public async Task LeaveAsync(CancellationToken cancellationToken = default)
+    /// <summary>The entries go first, while this node still answers; then the others learn that it leaves. Later calls
+    /// wait for the first one.</summary>
+    public Task LeaveAsync(CancellationToken cancellationToken = default)
     {
-        if (!Interlocked.Exchange(ref _isMember, false)) return;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(setup.Options.HandoffTime);
-        if (Node is not null)
-        {
-            await Node.LeaveAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        if (Membership is not null) await Membership.LeaveAsync();
+        lock (_lock) return _isMember ? _leave ??= LeaveOnceAsync(cancellationToken) : Task.CompletedTask;
     }
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -89,8 +79,20 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
     public async ValueTask DisposeAsync()
     {
         // A host that fails to start is disposed without being stopped, and the node may have entries already.
-        if (!_hasStarted) await LeaveAsync();
+        if (Lifetime is { ApplicationStarted.IsCancellationRequested: false }) await LeaveAsync();
         identity?.Dispose();
         if (server is not null) await server.DisposeAsync();
+    }
+
+    private async Task LeaveOnceAsync(CancellationToken cancellationToken)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(setup.Options.HandoffTime);
+        if (Node is not null)
+        {
+            await Node.LeaveAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (Membership is not null) await Membership.LeaveAsync();
     }
 }

@@ -111,9 +111,21 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
 
         _living.Remove("10.0.0.9");
-        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+        for (int i = 0; i < 12; i++) Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
 
         Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.9:7946");
+    }
+
+    [Fact]
+    public void Member_WhoseOldAddressAnotherOneGot_MovesAtOnce()
+    {
+        _living["10.0.0.9"] = "b";
+        Answer("10.0.0.1", "10.0.0.9");
+
+        (_living["10.0.0.8"], _living["10.0.0.9"]) = ("b", "c");
+        Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
+
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.8:7946 c=10.0.0.9:7946");
     }
 
     [Fact]

@@ -166,7 +166,7 @@ public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsync
         for (int i = 0; i < asked.Length; i++)
         {
             if (found[i] is not { } member) continue;
-            if (_known.GetValueOrDefault(asked[i])?.Name != member.Name) await ForgetSilentAddressesAsync(member.Name);
+            if (_known.GetValueOrDefault(asked[i])?.Name != member.Name) await CheckOldAddressesAsync(member.Name);
             _known[asked[i]] = member;
         }
 
@@ -175,11 +175,12 @@ public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsync
     }
 
     /// <summary>A member has answered at a new address, and DNS may still list its old one.</summary>
-    private async Task ForgetSilentAddressesAsync(string name)
+    private async Task CheckOldAddressesAsync(string name)
     {
         foreach ((IPAddress address, _) in _known.Where(known => known.Value.Name == name).ToArray())
         {
-            if (await AskAsync(address) is null) _known.Remove(address);
+            if (await AskAsync(address) is { } there) _known[address] = there;
+            else _known.Remove(address);
         }
     }
 
