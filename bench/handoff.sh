@@ -103,6 +103,7 @@ start 1
 start 2
 load --warmup 0 --seconds 1
 for ((round = 0; round < ROUNDS; round++)); do
+    ((round == 0)) || sleep $((WINDOW < 60 ? 60 - WINDOW : 0))   # within a minute of a leave, a join is not slowed
     while_reading before "$WINDOW"
     while_reading join "$WINDOW"
     sleep 5   # the first two remove what they have given away
