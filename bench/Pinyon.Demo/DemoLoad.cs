@@ -12,6 +12,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 
     private const int Shoppers = 8;
     private const int Openers = 8;
+    private const int Samples = 24;
 
     private static readonly string[] Trees = ["pinyon", "juniper", "cedar", "aspen", "spruce", "larch", "fir", "oak"];
 
@@ -27,6 +28,18 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     public long Failed => Volatile.Read(ref _failed);
 
     public long Stale => Volatile.Read(ref _stale);
+
+    /// <summary>Loads a few keys one after the other, so that the nodes compile their code.</summary>
+    /// <remarks>On a busy machine that can keep an owner silent for a second. Its stand-in then loads the key too.
+    /// </remarks>
+    public async Task WarmUpAsync(CancellationToken stop)
+    {
+        for (int i = 0; i < Samples; i++)
+        {
+            var sample = new Uri(nodes[i % nodes.Length], $"cache/products/{DemoOrigin.Sample}{i}");
+            await CountAsync(_client.GetAsync(sample, stop), stop);
+        }
+    }
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
     [

@@ -6,6 +6,9 @@ namespace Pinyon.Demo;
 /// <summary>The slow web server behind the cache. It counts the loads itself, and does not trust the nodes.</summary>
 internal sealed class DemoOrigin : IAsyncDisposable
 {
+    /// <summary>The prefix of the warm-up's keys, which are neither counted nor cached.</summary>
+    public const string Sample = "sample-";
+
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(20);
 
     private readonly ConcurrentDictionary<string, int> _loads = new();
@@ -36,7 +39,8 @@ internal sealed class DemoOrigin : IAsyncDisposable
     private async Task AnswerAsync(HttpContext context)
     {
         string product = context.Request.Path.Value![1..];
-        _loads.AddOrUpdate(product, 1, (_, count) => count + 1);
+        if (product.StartsWith(Sample, StringComparison.Ordinal)) context.Response.Headers.CacheControl = "no-store";
+        else _loads.AddOrUpdate(product, 1, (_, count) => count + 1);
         await Task.Delay(Delay, TimeProvider.System, context.RequestAborted);
         await context.Response.WriteAsync(PageOf(product), context.RequestAborted);
     }

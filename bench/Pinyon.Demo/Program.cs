@@ -18,6 +18,7 @@ try
 {
     Console.WriteLine("Starting three nodes …");
     await cluster.StartAsync(stop.Token);
+    await load.WarmUpAsync(stop.Token);
     Task[] parts = [load.RunAsync(stop.Token), screen.RunAsync(stop.Token), screen.PlayAsync(stop.Token)];
     await Task.WhenAny(parts);
     await stop.CancelAsync();

@@ -78,7 +78,8 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
 
         await LingerAsync(page, 36);
         await TmuxAsync("send-keys", "r");
-        (await ShowsAsync("Press k")).ShouldContain("the origin counted 1,000 loads of 1,000 keys");
+        string screen = await ShowsAsync("Press k");
+        screen.ShouldContain("the origin counted 1,000 loads of 1,000 keys", customMessage: screen);
         await Expect(page.Locator("#spokes path")).ToHaveCountAsync(3);
         await Expect(page.Locator("#handoff dd").Last).ToContainTextAsync("MB");
         chromium.Errors.ShouldBeEmpty();
