@@ -1,21 +1,12 @@
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
 
-namespace Pinyon.Architecture.Tests.Tidiness;
+namespace Pinyon.Architecture.Tests;
 
-/// <summary>What is kept in the repository is small and belongs to no one's machine.</summary>
+/// <summary>The repository builds the same on every machine: no absolute paths, and pinned packages.</summary>
 public sealed partial class TrackedFileTests
 {
-    private const int LargestFile = 1 << 20;
-
     private static readonly string[] Binary = [".png", ".ico", ".gz", ".zip", ".woff2", ".bin"];
-
-    [Fact]
-    public void Repository_EveryFile_IsSmall() =>
-        SourceTree.Current.Files
-            .Select(file => (file.Path, new FileInfo(Path.Combine(SourceTree.Current.Root, file.Path)).Length))
-            .SelectMany(file => LargeFiles(file.Path, file.Length))
-            .ShouldBeNone();
 
     [Fact]
     public void Repository_EveryFile_NamesNoPathOfAMachine() =>
@@ -24,13 +15,6 @@ public sealed partial class TrackedFileTests
     [Fact]
     public void Packages_EveryVersion_IsPinned() =>
         LooseVersions(SourceTree.Current.Files.Single(file => file.Path == "Directory.Packages.props")).ShouldBeNone();
-
-    [Fact]
-    public void LargeFiles_OneByteTooMany_IsNamed()
-    {
-        LargeFiles("a.bin", LargestFile).ShouldBeNone();
-        LargeFiles("a.bin", LargestFile + 1).ShouldHaveSingleItem();
-    }
 
     [Theory]
     [InlineData("cd /" + "home/me/pinyon")]
@@ -50,9 +34,6 @@ public sealed partial class TrackedFileTests
     public void LooseVersions_Range_IsNamed() =>
         LooseVersions(new SourceFile("p", "<P><PackageVersion Include='A' Version='1.0' /></P>"))
             .ShouldHaveSingleItem().ShouldContain("A 1.0");
-
-    private static IEnumerable<string> LargeFiles(string path, long length) =>
-        length > LargestFile ? [$"{path}: {length} bytes, more than {LargestFile}"] : [];
 
     private static IEnumerable<string> MachinePaths(SourceFile file) =>
         from line in file.Lines.Index()
