@@ -72,7 +72,7 @@ join() {
     local seen1 seen2
     seen1=$(wc -l <"$scratch/node1") seen2=$(wc -l <"$scratch/node2")
     start 3
-    until [[ $(statistic 3 slotsAwaited) == 0 ]]; do sleep 0.5; done
+    until [[ $(statistic 3 slotsImporting) == 0 ]]; do sleep 0.5; done
     tail -n "+$((seen1 + 1))" "$scratch/node1" >"$scratch/join"
     tail -n "+$((seen2 + 1))" "$scratch/node2" >>"$scratch/join"
     speed "$scratch/join"

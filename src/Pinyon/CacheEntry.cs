@@ -1,10 +1,12 @@
 namespace Pinyon;
 
-/// <summary>An entry as its owner had it.</summary>
-/// <param name="Value">The value's bytes: the caller's own copy.</param>
-/// <param name="Flags">The flag word that was stored with it.</param>
-/// <param name="Version">Grows with every write of the key, by the clocks of the cluster.</param>
-/// <param name="TimeToLive">What remained of its time to live; null = it does not expire.</param>
+/// <summary>A cached value and its metadata, as read from the cache.</summary>
+/// <param name="Value">The value's bytes. The memory is a copy that belongs to the caller.</param>
+/// <param name="Flags">The application-defined flags that were stored with the value.</param>
+/// <param name="Version">
+/// The entry's version, a hybrid logical clock timestamp that increases with every write of the key.
+/// </param>
+/// <param name="TimeToLive">The remaining time to live, or null if the entry does not expire.</param>
 public readonly record struct CacheEntry(
     ReadOnlyMemory<byte> Value,
     uint Flags,

@@ -1,16 +1,19 @@
 namespace Pinyon;
 
-/// <summary>A request on a key that could not be carried out; the node and its other keys are unharmed.</summary>
+/// <summary>
+/// The exception that is thrown when a cache operation fails. <see cref="Failure"/> gives the reason. The node remains
+/// usable, and other keys are not affected.
+/// </summary>
 public sealed class CacheException : Exception
 {
-    /// <summary>Says what happened.</summary>
-    /// <param name="failure">Which kind of failure.</param>
-    /// <param name="message">One sentence for people.</param>
-    /// <param name="inner">What the transport said.</param>
+    /// <summary>Creates an exception for a failed cache operation.</summary>
+    /// <param name="failure">The reason for the failure.</param>
+    /// <param name="message">A description of the failure.</param>
+    /// <param name="inner">The underlying exception, such as a transport error, or null.</param>
     public CacheException(CacheFailure failure, string message, Exception? inner = null)
         : base(message, inner) =>
         Failure = failure;
 
-    /// <summary>Which kind of failure.</summary>
+    /// <summary>The reason why the operation failed.</summary>
     public CacheFailure Failure { get; }
 }

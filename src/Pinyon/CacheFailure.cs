@@ -1,54 +1,64 @@
 namespace Pinyon;
 
-/// <summary>Why a request on a key could not be carried out.</summary>
+/// <summary>The reason why a cache operation failed with a <see cref="CacheException"/>.</summary>
 public enum CacheFailure
 {
     /// <summary>
-    /// No connection to the key's owner, or it broke before the answer was whole, and no other member could do it in
-    /// its place. While an owner is lost, that is so for conditional writes and updates.
+    /// The key's owner could not be reached, or the connection broke before the reply was complete, and no fallback
+    /// node could serve the request. Conditional writes and atomic updates always fail this way while the owner is
+    /// down.
     /// </summary>
     OwnerUnreachable,
 
     /// <summary>
-    /// The owner did not answer within the time of the request, or a load was not over in time. A write may or may not
-    /// have been applied.
+    /// The key's owner did not reply within the request timeout, or a load timed out. A write may or may not have been
+    /// applied.
     /// </summary>
     TimedOut,
 
-    /// <summary>The value is larger than the owner's store, or a message between members, can hold.</summary>
+    /// <summary>The value exceeds the size limit of the owner's store or of a message between members.</summary>
     TooLarge,
 
-    /// <summary>The write reached its owner after its own deadline, each time, and was not applied.</summary>
+    /// <summary>
+    /// Every attempt of the write reached the key's owner after the write's deadline. The write was not applied.
+    /// </summary>
     Late,
 
-    /// <summary>The members do not agree on who owns the key, and asking twice did not settle it.</summary>
+    /// <summary>
+    /// The members disagree about which of them owns the key, and following the redirect did not resolve the conflict.
+    /// </summary>
     NoOwner,
 
-    /// <summary>The owner has no group of that name.</summary>
+    /// <summary>The key's owner has no group with the requested name.</summary>
     NoSuchGroup,
 
-    /// <summary>The owner's answer could not be used.</summary>
+    /// <summary>The key's owner sent a reply that is malformed or does not match the request.</summary>
     BrokenAnswer,
 
-    /// <summary>The group's loader failed; the message is the loader's own. No other member was asked.</summary>
+    /// <summary>
+    /// The group's loader failed, and the exception carries the loader's message. The load is not retried on another
+    /// member.
+    /// </summary>
     LoadFailed,
 
     /// <summary>
-    /// As many loads as the group allows were under way for as long as the request could wait; or too many requests
-    /// wait for the owner already; or the message was too large for the message budget, here or at the owner, in that
-    /// time. A write was not applied.
+    /// The request was rejected because of overload: the group's limit on concurrent loads stayed exhausted until the
+    /// request timed out, too many requests are already queued for the owner, or the message budget of this node or the
+    /// owner had no space in time. A write was not applied.
     /// </summary>
     Busy,
 
     /// <summary>
-    /// A conditional write or a read-modify-write was sent, and no answer came: it was applied once or not at all, and
-    /// is never repeated. Look at the key before trying again.
+    /// A conditional write or an atomic update was sent, but no reply arrived. The write was applied either once or not
+    /// at all, and is never retried automatically. Read the key before you try again.
     /// </summary>
     OutcomeUnknown,
 
-    /// <summary>The value to add to is not a decimal integer of 64 bits. Nothing changed.</summary>
+    /// <summary>
+    /// An increment failed because the stored value is not a 64-bit decimal integer. The entry is unchanged.
+    /// </summary>
     NotANumber,
 
-    /// <summary>The sum would not fit into 64 bits. Nothing changed.</summary>
+    /// <summary>An increment failed because the sum would overflow a 64-bit integer. The entry is unchanged.</summary>
     Overflow,
 }

@@ -5,28 +5,32 @@ using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>A key: 1 to 65,535 bytes. Text becomes its UTF-8.</summary>
+/// <summary>A cache key of 1 to 65,535 bytes. Strings convert implicitly and are encoded as UTF-8.</summary>
 /// <remarks>
-/// Hash and slot are computed once, here, and travel with the key down to the store and through requests to other
-/// members: an application that reads one key often keeps the <see cref="CacheKey"/>. Keys with a <c>{hash tag}</c> are
-/// placed by the tag alone, so keys with the same tag have the same owner.
+/// The constructor computes the key's hash and hash slot once, so keep the <see cref="CacheKey"/> of a key that you
+/// read often. If a key contains a hash tag in braces, as in <c>{user:42}:cart</c>, only the hash tag determines the
+/// slot. Keys with the same hash tag therefore have the same owner.
 /// </remarks>
 public readonly struct CacheKey : IEquatable<CacheKey>
 {
-    /// <summary>The longest key, in bytes.</summary>
+    /// <summary>The maximum length of a key, in bytes.</summary>
     public const int MaxLength = EntryKey.MaxLength;
 
     private readonly ushort _slot;
 
-    /// <summary>Takes the bytes as they are; they must not change afterwards.</summary>
-    /// <exception cref="ArgumentException">No bytes at all, or more than <see cref="MaxLength"/>.</exception>
+    /// <summary>
+    /// Creates a key from <paramref name="bytes"/> without copying. Do not modify the bytes afterwards.
+    /// </summary>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="bytes"/> is empty or longer than <see cref="MaxLength"/>.
+    /// </exception>
     public CacheKey(ReadOnlyMemory<byte> bytes)
     {
-        if (bytes.IsEmpty) throw new ArgumentException("A key has at least one byte.", nameof(bytes));
+        if (bytes.IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(bytes));
         if (bytes.Length > MaxLength)
         {
             throw new ArgumentException(
-                $"A key has at most {MaxLength} bytes; this one has {bytes.Length}.", nameof(bytes));
+                $"A key must have at most {MaxLength} bytes, but this key has {bytes.Length}.", nameof(bytes));
         }
 
         Bytes = bytes;
@@ -34,38 +38,44 @@ public readonly struct CacheKey : IEquatable<CacheKey>
         _slot = (ushort)KeySlot.Of(bytes.Span);
     }
 
-    /// <summary>Takes the UTF-8 of a text.</summary>
+    /// <summary>Creates a key from the UTF-8 encoding of <paramref name="text"/>.</summary>
     /// <exception cref="ArgumentException">
-    /// No text, more than <see cref="MaxLength"/> bytes of it, or a text that was cut inside a character.
+    /// <paramref name="text"/> is empty, encodes to more than <see cref="MaxLength"/> bytes, or contains an unpaired
+    /// surrogate.
     /// </exception>
     public CacheKey(string text)
         : this(StrictUtf8.GetBytes(text))
     {
     }
 
-    /// <summary>The bytes.</summary>
+    /// <summary>The bytes of the key.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
-    /// <summary>The hash by which this process's stores, flights and copy tables know the key.</summary>
+    /// <summary>
+    /// The key's hash, as used by stores, single-flight tables and near-cache tracking. It is valid only within this
+    /// process.
+    /// </summary>
     internal ulong Hash { get; }
 
-    /// <summary>The key's slot, which has one owner in the cluster.</summary>
+    /// <summary>The key's hash slot, which determines the key's owner.</summary>
     internal int Slot => _slot;
 
-    /// <summary>Whether this is <c>default</c>, which no constructor makes: the key of a request that has
-    /// none.</summary>
+    /// <summary>
+    /// Whether this is the <c>default</c> value, which represents the missing key of a group-wide request such as a
+    /// clear.
+    /// </summary>
     internal bool IsNone => Bytes.IsEmpty;
 
-    /// <summary>The key as stores take it, without hashing it again.</summary>
+    /// <summary>The key in the form that the store accepts, reusing the precomputed hash.</summary>
     internal EntryKey Entry => new(Bytes.Span, Hash);
 
-    /// <summary>Takes the UTF-8 of a text, as the constructor does.</summary>
+    /// <summary>Converts a string to a key by encoding it as UTF-8.</summary>
     public static implicit operator CacheKey(string text) => new(text);
 
-    /// <summary>Whether two keys have the same bytes.</summary>
+    /// <summary>Returns whether two keys consist of the same bytes.</summary>
     public static bool operator ==(CacheKey left, CacheKey right) => left.Equals(right);
 
-    /// <summary>Whether two keys differ.</summary>
+    /// <summary>Returns whether two keys consist of different bytes.</summary>
     public static bool operator !=(CacheKey left, CacheKey right) => !left.Equals(right);
 
     /// <inheritdoc/>
@@ -77,6 +87,6 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// <inheritdoc/>
     public override int GetHashCode() => Hash.GetHashCode();
 
-    /// <summary>The bytes read as UTF-8, for people: bytes that are not UTF-8 become U+FFFD.</summary>
+    /// <summary>Decodes the key as UTF-8 for display. Invalid bytes become U+FFFD.</summary>
     public override string ToString() => Encoding.UTF8.GetString(Bytes.Span);
 }

@@ -1,7 +1,7 @@
 namespace Pinyon;
 
-/// <summary>What became of one key of a batch.</summary>
+/// <summary>The result for one key of a batch operation.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Entry">The entry that a get found; null if there is none, or its owner could not be asked.</param>
-/// <param name="Error">Why the key could not be served; null if it was.</param>
+/// <param name="Entry">The entry that was read, or null if the key has no entry or the operation failed.</param>
+/// <param name="Error">The error for this key, or null if the operation succeeded.</param>
 public readonly record struct CacheResult(CacheKey Key, CacheEntry? Entry, CacheException? Error);

@@ -1,31 +1,37 @@
 namespace Pinyon;
 
-/// <summary>What is to be kept under a key.</summary>
+/// <summary>A value to store in the cache, with its flags, expiration settings and tags.</summary>
 /// <param name="Bytes">
-/// The value, 0 bytes to the limit of the owner's store. Must not change until the call ends.
+/// The value, from 0 bytes up to the size limit of the owner's store. Do not modify the bytes until the write
+/// completes.
 /// </param>
-/// <param name="Flags">A word of the caller's, kept with the value and returned with it.</param>
+/// <param name="Flags">Application-defined flags, stored with the value and returned with it.</param>
 /// <param name="TimeToLive">
-/// How long it may be returned; null = as the group says, else until it is evicted. Rounded up to milliseconds.
+/// The time after which the entry expires, rounded up to whole milliseconds. Null uses the group's default; without a
+/// default, the entry does not expire.
 /// </param>
 public readonly record struct CacheValue(
     ReadOnlyMemory<byte> Bytes,
     uint Flags = 0,
     TimeSpan? TimeToLive = null)
 {
-    /// <summary>How long it lives after it was last returned; null = as the group says, else no limit.</summary>
+    /// <summary>
+    /// The time without access after which the entry expires. Null uses the group's default; without a default, there
+    /// is no idle limit.
+    /// </summary>
     public TimeSpan? TimeToIdle { get; init; }
 
     /// <summary>
-    /// Names by which entries can be removed together (<see cref="Group.RemoveByTagAsync"/>): at most 16, of 1 to 255
-    /// bytes in UTF-8. Each costs its length and two bytes in every entry. Those that begin with U+0000 are reserved.
+    /// Tags for removing related entries together with <see cref="Group.RemoveByTagAsync"/>. An entry can have up to 16
+    /// tags of 1 to 255 UTF-8 bytes each. Each tag adds its length plus two bytes to the entry's size. Tags that start
+    /// with U+0000 are reserved.
     /// </summary>
     public IReadOnlyList<string>? Tags { get; init; }
 
     /// <summary>
-    /// The key will be read more than most: other nodes may keep copies of it from the first read on, where
-    /// <see cref="GroupOptions.HotCopies"/> is on. Holds until the key is written without it; of more than 1,024 such
-    /// keys at one owner, the oldest are forgotten.
+    /// Marks the key as hot, so that other nodes may put the entry in their near caches from the first read, provided
+    /// that <see cref="GroupOptions.HotCopies"/> is set. The mark lasts until the key is written without it. Each owner
+    /// remembers the 1,024 most recently marked keys.
     /// </summary>
     public bool IsHot { get; init; }
 }

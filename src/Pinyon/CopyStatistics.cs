@@ -2,28 +2,35 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>What hot copies of a group did on this node since it started.</summary>
+/// <summary>The near-cache statistics of one group on this node. Counters are totals since the node started.</summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct CopyStatistics
 {
-    /// <summary>Copies of other members' entries in memory now.</summary>
+    /// <summary>The number of other members' entries that are currently in this node's near cache.</summary>
     public long Held { get; init; }
 
-    /// <summary>Bytes that they take.</summary>
+    /// <summary>The memory used by near-cache entries, in bytes.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>Reads that looked for a copy; without a lease from the owner none does.</summary>
+    /// <summary>
+    /// The number of near-cache lookups. A read consults the near cache only while this node holds a read lease from
+    /// the key's owner.
+    /// </summary>
     public long Gets { get; init; }
 
-    /// <summary>Reads answered from a copy, without asking the owner.</summary>
+    /// <summary>The number of reads that the near cache served without a request to the key's owner.</summary>
     public long Hits { get; init; }
 
-    /// <summary>Copies that had to make room for others.</summary>
+    /// <summary>The number of near-cache entries that were evicted to free space.</summary>
     public long Evicted { get; init; }
 
-    /// <summary>Copies of this node's own entries that others were granted.</summary>
+    /// <summary>
+    /// The number of times that this node, as a key's owner, allowed another member to put the entry in its near cache.
+    /// </summary>
     public long Granted { get; init; }
 
-    /// <summary>Revocations of copies of this node's entries; one for each holder.</summary>
+    /// <summary>
+    /// The number of near-cache invalidation messages that this node sent as an owner, counted once per lease holder.
+    /// </summary>
     public long Revoked { get; init; }
 }

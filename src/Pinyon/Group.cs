@@ -5,12 +5,25 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon;
 
-/// <summary>A namespace of keys. Any node reads and writes any key of it; each key lives on its owner.</summary>
+/// <summary>
+/// A named, distributed cache with its own keys and options. Any node can read and write any key; each request is
+/// routed to the member that owns the key.
+/// </summary>
 /// <remarks>
-/// Every method ends within the node's <see cref="PinyonNodeOptions.RequestTimeout"/>, with an answer or with a
-/// <see cref="CacheException"/> that says why. Once a write has ended well, no node returns what was
-/// there before.
+/// Every operation completes within <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a
+/// <see cref="CacheException"/>. After a write has succeeded, no node returns an older value, as long as the members
+/// agree on the member list and can reach each other. All members of this class are thread-safe.
 /// </remarks>
+/// <example>
+/// <code>
+/// var users = node.GetGroup("users");
+/// await users.SetAsync("user:42", new CacheValue("Ada"u8.ToArray(), TimeToLive: TimeSpan.FromMinutes(5)));
+/// if (await users.GetAsync("user:42") is { } entry)
+/// {
+///     Console.WriteLine(Encoding.UTF8.GetString(entry.Value.Span));
+/// }
+/// </code>
+/// </example>
 public sealed class Group
 {
     private readonly GroupCaller _caller;
@@ -28,20 +41,26 @@ public sealed class Group
         _updates = new UpdateCalls(caller);
     }
 
-    /// <summary>The group's name, the same on every member.</summary>
+    /// <summary>The group's name, which is the same on every member.</summary>
     public string Name => _caller.Owner.Name;
 
-    /// <summary>The group behind a cache of objects.</summary>
+    /// <summary>
+    /// Returns an adapter that lets an in-process object cache (L1) use this group as its distributed tier (L2).
+    /// </summary>
     internal SecondLevel AsSecondLevel() => _caller.AsSecondLevel();
 
-    /// <summary>What this node did for the group, and what it holds of it.</summary>
+    /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _caller.Owner.Statistics;
 
     /// <summary>
-    /// The entry of a key. If it is missing and the group has a loader, its owner loads it, once for all callers.
+    /// Gets the entry for <paramref name="key"/>. On a miss in a group with a loader, the key's owner loads the value
+    /// once for all concurrent callers.
     /// </summary>
-    /// <returns>Null if the loader says that the key has no value, or if there is neither entry nor loader.</returns>
-    /// <exception cref="CacheException">The owner could not be asked, or could not load.</exception>
+    /// <returns>
+    /// The entry, or null if the loader reports that the key does not exist, or if the key is not cached and the group
+    /// has no loader.
+    /// </returns>
+    /// <exception cref="CacheException">The key's owner could not be reached, or the load failed.</exception>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _caller.ReadAsync(key, load: true, opens: false, cancellationToken);
 
@@ -58,8 +77,9 @@ public sealed class Group
     public ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _caller.ReadAsync(key, load: true, opens: true, cancellationToken);
 
-    /// <summary>The entry of a key if there is one now; nothing is loaded.</summary>
-    /// <exception cref="CacheException">The owner could not be asked.</exception>
+    /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
+    /// <returns>The entry, or null if the key is not cached.</returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<CacheEntry?> TryGetAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _caller.ReadAsync(key, load: false, opens: false, cancellationToken);
 
@@ -75,15 +95,21 @@ public sealed class Group
             keys[i], answer.Error is null ? CacheItems.EntryOf(answer.Result) : null, answer.Error))];
     }
 
-    /// <summary>Keeps a value at its owner, in the place of what was there.</summary>
-    /// <exception cref="CacheException">Not kept, or not known whether it was (<see cref="CacheFailure"/>).</exception>
+    /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
+    /// <exception cref="CacheException">
+    /// The write failed or its outcome is unknown; see <see cref="CacheException.Failure"/>.
+    /// </exception>
     public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
         await _caller.AskAsync(PeerOperation.Set, CacheItems.Of(key, value), cancellationToken);
 
-    /// <summary>Keeps a value at its owner if a condition holds there at that moment.</summary>
+    /// <summary>
+    /// Stores <paramref name="value"/> only if <paramref name="condition"/> holds. The key's owner checks the condition
+    /// and writes in one atomic step.
+    /// </summary>
+    /// <returns>Whether the value was stored, and the entry's current version.</returns>
     /// <exception cref="CacheException">
-    /// Not kept, or not known whether it was: a request that was sent and not answered is
-    /// <see cref="CacheFailure.OutcomeUnknown"/>, and is never sent again.
+    /// The write failed or its outcome is unknown. A request that was sent but got no reply fails with
+    /// <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
     /// </exception>
     public async ValueTask<SetResult> TrySetAsync(
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
@@ -107,18 +133,20 @@ public sealed class Group
             .Where(result => result.Error is not null)];
     }
 
-    /// <summary>Removes the entry of a key.</summary>
-    /// <returns>Whether there was one.</returns>
-    /// <exception cref="CacheException">Not removed, or not known whether it was.</exception>
+    /// <summary>Removes the entry for <paramref name="key"/>.</summary>
+    /// <returns>True if an entry was removed; false if the key had no entry.</returns>
+    /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
     public async ValueTask<bool> RemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         PeerResult result = await _caller.AskAsync(PeerOperation.Delete, CacheItems.Of(key), cancellationToken);
         return result.Status is PeerStatus.Found;
     }
 
-    /// <summary>Removes the entry of a key if it is still the one that was read with this version.</summary>
-    /// <returns>Whether it was, and is gone.</returns>
-    /// <exception cref="CacheException">Not removed, or not known whether it was.</exception>
+    /// <summary>
+    /// Removes the entry for <paramref name="key"/> only if the entry's version equals <paramref name="version"/>.
+    /// </summary>
+    /// <returns>True if the entry was removed; false if the key has no entry or the version differs.</returns>
+    /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
     public async ValueTask<bool> RemoveAsync(
         CacheKey key, ulong version, CancellationToken cancellationToken = default)
     {
@@ -138,116 +166,146 @@ public sealed class Group
             keys[i], answer.Error is null && answer.Result.Status is PeerStatus.Found, answer.Error))];
     }
 
-    // ── Updates: an entry is read, changed and written in one step at its owner.
-    // An entry that is there keeps its flags, tags and times. Nothing is loaded for them: a key without an entry is
-    // absent, also if the group has a loader.
+    // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An
+    // existing entry retains its flags, tags and expiration unless the method replaces them. Updates never call the
+    // loader, so a key that is not cached counts as absent.
 
-    /// <summary>Adds to a value that is a decimal integer of 64 bits, such as <c>-17</c>.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="delta">What is added; may be negative.</param>
+    /// <summary>
+    /// Atomically adds <paramref name="delta"/> to a value that holds a 64-bit integer as decimal text, such as
+    /// <c>-17</c>.
+    /// </summary>
+    /// <param name="key">The key of the counter.</param>
+    /// <param name="delta">The amount to add, which may be negative.</param>
     /// <param name="created">
-    /// What a new entry has if the key has no entry: its bytes are the number to count from (no bytes: 0), with flags,
-    /// times and tags. An entry that is there keeps its own.
+    /// The starting number (0 if the bytes are empty), flags, expiration and tags for a new entry. Ignored if the key
+    /// already has an entry.
     /// </param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The sum, which is the value now.</returns>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new value of the counter.</returns>
     /// <exception cref="CacheException">
-    /// Not added: <see cref="CacheFailure.NotANumber"/> (also for zeros in front, a plus sign and spaces),
-    /// <see cref="CacheFailure.Overflow"/>, and what every write can end with. Or not known whether it was: a request
-    /// that was sent and not answered is <see cref="CacheFailure.OutcomeUnknown"/>, and is never sent again.
+    /// The value is not an integer (<see cref="CacheFailure.NotANumber"/>; leading zeros, a plus sign and spaces are
+    /// not accepted), the sum overflows (<see cref="CacheFailure.Overflow"/>), or the write failed. A request that was
+    /// sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
     /// </exception>
     public ValueTask<long> IncrementAsync(
         CacheKey key, long delta = 1, CacheValue created = default, CancellationToken cancellationToken = default) =>
         _updates.IncrementAsync(key, delta, created, cancellationToken);
 
-    /// <summary>Adds bytes at the end of a value.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="value">The bytes; the rest is for a new entry, if the key has no entry.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The length of the whole value now, in bytes.</returns>
-    /// <exception cref="CacheException">As <see cref="IncrementAsync"/>; or <see cref="CacheFailure.TooLarge"/>.
+    /// <summary>
+    /// Atomically appends bytes to the value of <paramref name="key"/>, creating the entry if it does not exist.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="value">
+    /// The bytes to append. The flags, expiration and tags are used only if a new entry is created.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new length of the value, in bytes.</returns>
+    /// <exception cref="CacheException">
+    /// The new value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<long> AppendAsync(
         CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
         _updates.AppendAsync(key, value, cancellationToken);
 
-    /// <summary>Puts bytes into a value at a place, over what is there, and zeros before them where nothing is.
+    /// <summary>
+    /// Atomically overwrites part of a value, starting at <paramref name="offset"/>. A value that is shorter than the
+    /// offset is padded with zeros.
     /// </summary>
-    /// <param name="key">The key.</param>
-    /// <param name="offset">The place of the first byte, 0 or more.</param>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="offset">The zero-based position of the first byte to overwrite.</param>
     /// <param name="value">
-    /// The bytes; without any, the entry is only touched. The rest is for a new entry, if the key has no entry.
+    /// The bytes to write. If they are empty, only the entry's idle timer is reset. The flags, expiration and tags are
+    /// used only if a new entry is created.
     /// </param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The length of the whole value now, in bytes; 0 = there is no entry.</returns>
-    /// <exception cref="CacheException">As <see cref="AppendAsync"/>.</exception>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new length of the value in bytes, or 0 if the key still has no entry.</returns>
+    /// <exception cref="CacheException">
+    /// The new value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
     public ValueTask<long> SetRangeAsync(
         CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken = default) =>
         _updates.SetRangeAsync(key, offset, value, cancellationToken);
 
-    /// <summary>Keeps a value in the place of what was there, and returns that.</summary>
-    /// <returns>The entry before, with the version that it had; null if there was none.</returns>
-    /// <exception cref="CacheException">As <see cref="AppendAsync"/>.</exception>
+    /// <summary>Atomically stores <paramref name="value"/> and returns the entry that it replaces.</summary>
+    /// <returns>The previous entry with its previous version, or null if the key had no entry.</returns>
+    /// <exception cref="CacheException">
+    /// The value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
     public ValueTask<CacheEntry?> GetAndSetAsync(
         CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
         _updates.GetAndSetAsync(key, value, cancellationToken);
 
-    /// <summary>Removes an entry, and returns it.</summary>
-    /// <returns>The entry, with the version that it had; null if there was none.</returns>
+    /// <summary>Atomically removes the entry for <paramref name="key"/> and returns it.</summary>
+    /// <returns>The removed entry, or null if the key had no entry.</returns>
     /// <exception cref="CacheException">
-    /// Not removed, or not known whether it was (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// The removal failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _updates.GetAndRemoveAsync(key, cancellationToken);
 
-    /// <summary>Gives an entry another time to live, counted from now. Its time to idle stays.</summary>
-    /// <returns>Whether there was an entry.</returns>
+    /// <summary>Sets the entry's time to live, starting now. The time to idle is unchanged.</summary>
+    /// <returns>True if the entry exists and was updated.</returns>
     /// <exception cref="CacheException">
-    /// Not changed, or not known whether it was (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<bool> ExpireAsync(
         CacheKey key, TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
         _updates.RetimeAsync(key, PeerUpdateKind.Expire, timeToLive, null, cancellationToken);
 
-    /// <summary>Gives an entry another time to live, counted from now, and another time to idle; null = none, whatever
-    /// the group says.</summary>
-    /// <returns>Whether there was an entry.</returns>
+    /// <summary>
+    /// Sets the entry's time to live, starting now, and its time to idle. Null removes the respective limit, even if
+    /// the group has a default.
+    /// </summary>
+    /// <returns>True if the entry exists and was updated.</returns>
     /// <exception cref="CacheException">
-    /// Not changed, or not known whether it was (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<bool> ExpireAsync(
         CacheKey key, TimeSpan? timeToLive, TimeSpan? timeToIdle, CancellationToken cancellationToken = default) =>
         _updates.RetimeAsync(key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
 
-    /// <summary>Takes an entry's time to live away: it stays until it is removed, evicted or idle for too long.
+    /// <summary>
+    /// Removes the entry's time to live. The entry then stays until it is removed, is evicted or exceeds its time to
+    /// idle.
     /// </summary>
-    /// <returns>Whether there was an entry that had a time to live.</returns>
+    /// <returns>True if the entry exists and had a time to live.</returns>
     /// <exception cref="CacheException">
-    /// Not changed, or not known whether it was (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<bool> PersistAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _updates.RetimeAsync(key, PeerUpdateKind.Persist, null, null, cancellationToken);
 
-    /// <summary>Touches an entry, which renews its time to idle, and tells all but its value. Loads nothing.</summary>
-    /// <returns>Null if there is no entry.</returns>
-    /// <exception cref="CacheException">The owner could not be asked.</exception>
+    /// <summary>
+    /// Resets the entry's idle timer and returns its metadata without the value. Never calls the loader.
+    /// </summary>
+    /// <returns>The entry's metadata, or null if the key has no entry.</returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _updates.TouchAsync(key, cancellationToken);
 
-    // ── All keys of the group.
+    // The following methods span all keys of the group, on all members.
 
-    /// <summary>Lists a part of the keys of the whole cluster; one call to one member.</summary>
+    /// <summary>
+    /// Returns one page of the group's keys, using one request to one member. Call it repeatedly to scan the cluster.
+    /// </summary>
     /// <remarks>
-    /// A key whose entry is there from the first call of a walk to the last, and whose slot does not move, is listed at
-    /// least once; keys that come or go in between may or may not be. A key may be listed twice. It is no touch, except
-    /// of loaded or tagged entries above 64 KB.
+    /// A key that exists during the whole scan, and whose slot does not migrate, is returned at least once. Keys that
+    /// are added or removed during the scan may or may not be returned, and a key may be returned twice. Scanning does
+    /// not reset idle timers, except for loaded or tagged entries above 64 KB.
     /// </remarks>
-    /// <param name="cursor"><c>default</c> to begin, then <see cref="ScanPage.Next"/>.</param>
-    /// <param name="count">About how many entries to look at, at least 1; more than 10,000 are not looked at.</param>
-    /// <param name="pattern">Which keys to list.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <param name="cursor">
+    /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
+    /// </param>
+    /// <param name="count">
+    /// The approximate number of entries to examine. It must be at least 1 and is capped at 10,000.
+    /// </param>
+    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <exception cref="CacheException">
-    /// The member whose turn it is did not answer; the same cursor can be tried again.
+    /// The member that is being scanned did not reply. You can retry with the same cursor.
     /// </exception>
     public ValueTask<ScanPage> ScanAsync(
         ScanCursor cursor,
@@ -256,34 +314,39 @@ public sealed class Group
         CancellationToken cancellationToken = default) =>
         _scans.ListAsync(cursor, count, pattern, cancellationToken);
 
-    /// <summary>Lists all keys of the whole cluster, a thousand with each call to a member, as
-    /// <see cref="ScanAsync"/> does.</summary>
-    /// <exception cref="CacheException">A member did not answer.</exception>
+    /// <summary>
+    /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a
+    /// time. A key may be returned twice.
+    /// </summary>
+    /// <exception cref="CacheException">A member did not reply.</exception>
     public IAsyncEnumerable<CacheKey> ScanAllAsync(
         KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
         _scans.ListAllAsync(pattern, cancellationToken);
 
-    /// <summary>Counts the entries of the whole cluster, each once however many members keep it. Looks at every
-    /// entry, a hundred thousand with each call.</summary>
-    /// <exception cref="CacheException">A member did not answer, or there are too many entries for the time.
-    /// </exception>
+    /// <summary>
+    /// Counts the group's entries across the whole cluster, excluding replicas. The cost is linear: every entry is
+    /// examined, in requests of 100,000 entries.
+    /// </summary>
+    /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
     public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
         _scans.CountAsync(cancellationToken);
 
-    /// <summary>Removes all entries that have a tag, on every member.</summary>
-    /// <exception cref="CacheException">Some members did not do it; the message names them.</exception>
+    /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
+    /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
     public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
         _members.AskAllAsync(
             PeerOperation.RemoveTag, CacheItems.OfTag(tag), _caller.NewDeadline(), cancellationToken);
 
     /// <summary>Removes all entries of the group, on every member.</summary>
-    /// <exception cref="CacheException">Some members did not do it; the message names them.</exception>
+    /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>
     public ValueTask ClearAsync(CancellationToken cancellationToken = default) =>
         _members.AskAllAsync(PeerOperation.Clear, default, _caller.NewDeadline(), cancellationToken);
 
-    /// <summary>Where a key belongs, and what its owner has of it.</summary>
-    /// <remarks>It counts as a read at the owner: a time to idle starts anew.</remarks>
-    /// <exception cref="CacheException">The owner could not be asked.</exception>
+    /// <summary>
+    /// Returns diagnostic information about a key: its slot, owner and replicas, and the state of its entry.
+    /// </summary>
+    /// <remarks>The call counts as a read at the key's owner, so it resets the entry's idle timer.</remarks>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _explainer.ExplainAsync(key, cancellationToken);
 }

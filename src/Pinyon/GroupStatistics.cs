@@ -3,58 +3,74 @@ using Pinyon.Store;
 
 namespace Pinyon;
 
-/// <summary>What this node did for a group since it started, in the counters of golang/groupcache. Counts never fall.
+/// <summary>
+/// The statistics of one group on this node. Counters are totals since the node started, and follow the counters of
+/// golang/groupcache.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct GroupStatistics
 {
-    /// <summary>Keys looked up here, by this node's callers and by other members.</summary>
+    /// <summary>The number of keys that were requested from this node, by local callers and by other members.</summary>
     public long Gets { get; init; }
 
-    /// <summary>Those that were answered from this node's memory; that a key has no value is an answer too.</summary>
+    /// <summary>
+    /// The number of key lookups that were served from this node's memory, including cached "not found" results.
+    /// </summary>
     public long Hits { get; init; }
 
-    /// <summary>Keys that this node was asked to load.</summary>
+    /// <summary>
+    /// The number of keys that this node was asked to load, before concurrent requests for one key are merged.
+    /// </summary>
     public long Loads { get; init; }
 
-    /// <summary>The loads that were started for them: what is left after callers of one key shared one.</summary>
+    /// <summary>
+    /// The number of loads that were actually started, after concurrent requests for one key were merged.
+    /// </summary>
     public long LoadsDeduplicated { get; init; }
 
-    /// <summary>Loads that brought a value, or that there is none.</summary>
+    /// <summary>The number of loads on this node that succeeded, with either a value or "not found".</summary>
     public long LocalLoads { get; init; }
 
-    /// <summary>Loads that failed or were not over in time.</summary>
+    /// <summary>The number of loads on this node that failed or timed out.</summary>
     public long LocalLoadErrors { get; init; }
 
-    /// <summary>Keys that other members answered for this node's callers.</summary>
+    /// <summary>The number of keys that this node successfully read from other members.</summary>
     public long PeerLoads { get; init; }
 
-    /// <summary>Keys for which another member could not be asked, or could not load.</summary>
+    /// <summary>
+    /// The number of keys that this node failed to read from another member, because the request or the load failed.
+    /// </summary>
     public long PeerErrors { get; init; }
 
-    /// <summary>Keys that other members asked for.</summary>
+    /// <summary>The number of keys that other members requested from this node.</summary>
     public long ServerRequests { get; init; }
 
     /// <summary>
-    /// Removed tags that are remembered, each for ten minutes at least; they may take 1/64 of the memory, 64 bytes
-    /// each.
+    /// The number of removed tags whose invalidation watermarks are currently stored. Each watermark takes 64 bytes and
+    /// is retained for at least ten minutes; together they may use 1/64 of the group's memory.
     /// </summary>
     public long TagFloors { get; init; }
 
     /// <summary>
-    /// Removed tags that had to be remembered as one because there were too many: older tagged entries are gone too.
+    /// The number of tag watermarks that were merged into one shared watermark because the watermark table was full. A
+    /// merge also invalidates older entries that have other tags.
     /// </summary>
     public long TagFloorsMerged { get; init; }
 
-    /// <summary>What this node holds of the group, and what became of it.</summary>
+    /// <summary>The statistics of the group's local store, such as entry count, memory usage and evictions.</summary>
     public StoreStatistics Store { get; init; }
 
-    /// <summary>What this node holds of other members' entries, and they of its.</summary>
+    /// <summary>
+    /// The group's near-cache statistics: entries that this node caches for other owners, and the grants and
+    /// invalidations that it sent as an owner.
+    /// </summary>
     public CopyStatistics Copies { get; init; }
 
-    /// <summary>What the further members that keep its entries did.</summary>
+    /// <summary>The group's replication statistics.</summary>
     public ReplicaStatistics Replicas { get; init; }
 
-    /// <summary>The group's share of the node's memory, for entries, copies and bookkeeping.</summary>
+    /// <summary>
+    /// The group's share of the node's memory, in bytes. It covers entries, the near cache and bookkeeping.
+    /// </summary>
     public long BudgetBytes { get; init; }
 }

@@ -2,22 +2,31 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>How slots change hands between members, with all that is in them.</summary>
+/// <summary>
+/// The statistics of slot migration, which moves hash slots and their entries to new owners when the membership
+/// changes.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct HandoffStatistics
 {
-    /// <summary>Slots that this node has and other members are to have; it is bringing them what is in them.</summary>
+    /// <summary>The number of slots that this node is currently migrating to other members.</summary>
     public long SlotsLeaving { get; init; }
 
-    /// <summary>Slots of this node that other members still have.</summary>
+    /// <summary>
+    /// The number of slots that are assigned to this node but have not yet arrived from their current owners.
+    /// </summary>
     public long SlotsAwaited { get; init; }
 
-    /// <summary>Slots that this node has given away since it started.</summary>
+    /// <summary>The number of slots that this node has migrated to other members since it started.</summary>
     public long SlotsGiven { get; init; }
 
-    /// <summary>Entries that it has brought to other members; one that is brought twice counts twice.</summary>
+    /// <summary>
+    /// The number of entries that this node has sent during slot migrations. An entry that is sent twice counts twice.
+    /// </summary>
     public long Entries { get; init; }
 
-    /// <summary>Bytes of their keys and values.</summary>
+    /// <summary>
+    /// The total size of the keys and values that this node has sent during slot migrations, in bytes.
+    /// </summary>
     public long Bytes { get; init; }
 }

@@ -2,45 +2,56 @@ using Pinyon.Membership;
 
 namespace Pinyon;
 
-/// <summary>Where a key belongs, and what its owner has of it, as the asking node sees it.</summary>
+/// <summary>
+/// Diagnostic information about a key: the members responsible for it in this node's view, and the state of its entry
+/// at the owner.
+/// </summary>
 public sealed record KeyExplanation
 {
     internal KeyExplanation()
     {
     }
 
-    /// <summary>The key's slot, 0 to 16383; keys with one hash tag share it.</summary>
+    /// <summary>The key's hash slot, from 0 to 16383. Keys with the same hash tag share a slot.</summary>
     public required int Slot { get; init; }
 
-    /// <summary>The slot's owner.</summary>
+    /// <summary>The member that owns the key's slot.</summary>
     public required Member Owner { get; init; }
 
-    /// <summary>Who would own the slot without the owner, and without that one too; fewer if none is left.</summary>
+    /// <summary>
+    /// The next two members in the slot's preference list, which take over in this order if the owner fails. The list
+    /// is shorter in a cluster of fewer than three members.
+    /// </summary>
     public required IReadOnlyList<Member> NextOwners { get; init; }
 
     /// <summary>
-    /// The further members that keep it, the first <see cref="GroupOptions.Replicas"/> of the next owners.
+    /// The members that store replicas of the entry: the first <see cref="GroupOptions.Replicas"/> members after the
+    /// owner in the slot's preference list.
     /// </summary>
     public required IReadOnlyList<Member> Replicas { get; init; }
 
-    /// <summary>Whether the owner has an entry to return. Nothing is loaded to find out.</summary>
+    /// <summary>Whether the key is cached at its owner. The loader is not called to find out.</summary>
     public bool IsFound { get; init; }
 
-    /// <summary>The entry's version; 0 = there is none.</summary>
+    /// <summary>The entry's version, or 0 if the key has no entry.</summary>
     public ulong Version { get; init; }
 
-    /// <summary>How long ago the entry was written, by the clock in its version; null = there is none.</summary>
+    /// <summary>
+    /// The time since the entry was written, derived from the timestamp in its version, or null if the key has no
+    /// entry.
+    /// </summary>
     public TimeSpan? Age { get; init; }
 
-    /// <summary>What remains of its time to live; null = it does not expire, or there is none.</summary>
+    /// <summary>The entry's remaining time to live, or null if the entry does not expire or does not exist.</summary>
     public TimeSpan? TimeToLive { get; init; }
 
     /// <summary>
-    /// It is read at its owner as often as <see cref="GroupOptions.HotReadsPerSecond"/> asks for, or was written with
-    /// <see cref="CacheValue.IsHot"/>: other nodes may keep copies of it.
+    /// Whether other nodes may put the entry in their near caches. A key is hot if its owner sees at least
+    /// <see cref="GroupOptions.HotReadsPerSecond"/> reads per second, or if it was written with
+    /// <see cref="CacheValue.IsHot"/>.
     /// </summary>
     public bool IsHot { get; init; }
 
-    /// <summary>Names of the members that hold a hot copy of it, or may hold one; sorted.</summary>
+    /// <summary>The sorted names of the members that may currently have the entry in their near caches.</summary>
     public IReadOnlyList<string> Holders { get; init; } = [];
 }

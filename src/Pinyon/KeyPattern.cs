@@ -2,18 +2,22 @@ using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>What keys must look like for a scan to list them; <c>default</c> is every key.</summary>
-/// <remarks>Compares bytes. A pattern of n bytes against a key of m takes at most n × m steps, so patterns are short.
+/// <summary>A glob pattern that filters the keys of a scan. The <c>default</c> value matches every key.</summary>
+/// <remarks>
+/// Matching compares bytes. A pattern of n bytes and a key of m bytes take at most n × m steps, which is why the length
+/// of a pattern is limited.
 /// </remarks>
 public readonly struct KeyPattern
 {
-    // The glob of Redis:  ? one byte · * any bytes · [a-z] one of these · [^a-z] none of these · \x the byte x itself.
+    // The syntax is the glob syntax of Redis:
+    //   ?  any one byte      [a-z]   one byte in the set        \x  the literal byte x
+    //   *  any bytes         [^a-z]  one byte not in the set
     //
-    // Only the last star that was passed can be wrong about what it stands for: where a later part does not match, that
-    // star takes one byte more and the part is tried again. An earlier star need not: what lies between the two was
-    // found at its first place, and any later place leaves less for the rest. So no recursion, and no explosion.
+    // On a mismatch, the matcher backtracks only to the most recent star, which then consumes one more byte. Earlier
+    // stars need no backtracking: the text between two stars was matched at its earliest position, and a later position
+    // would only leave less of the key for the rest. This avoids recursion and exponential running time.
 
-    /// <summary>The longest pattern, in bytes.</summary>
+    /// <summary>The maximum length of a pattern, in bytes.</summary>
     public const int MaxLength = 512;
 
     private const byte Star = (byte)'*';
@@ -26,20 +30,28 @@ public readonly struct KeyPattern
 
     internal KeyPattern(ReadOnlyMemory<byte> bytes) => Bytes = bytes;
 
-    /// <summary>The pattern as it travels; empty = every key.</summary>
+    /// <summary>The UTF-8 bytes of the glob, as sent to other members. An empty pattern matches every key.</summary>
     internal ReadOnlyMemory<byte> Bytes { get; }
 
-    /// <summary>Keys that match a glob: <c>*</c>, <c>?</c>, <c>[a-z]</c>, <c>[^a-z]</c>, and <c>\</c> before a byte
-    /// that stands for itself.</summary>
-    /// <param name="text">The glob, at most <see cref="MaxLength"/> bytes in UTF-8; empty = every key.</param>
-    /// <exception cref="ArgumentException">Longer, or cut inside a character.</exception>
+    /// <summary>
+    /// Creates a pattern from a glob. The glob can contain <c>*</c>, <c>?</c>, <c>[a-z]</c>, <c>[^a-z]</c>, and
+    /// <c>\</c> to escape the next byte.
+    /// </summary>
+    /// <param name="text">
+    /// The glob, at most <see cref="MaxLength"/> bytes in UTF-8. An empty string matches every key.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="text"/> is too long or contains an unpaired surrogate.
+    /// </exception>
     public static KeyPattern Glob(string text) => new(Checked(StrictUtf8.GetBytes(text)));
 
-    /// <summary>Keys that begin with a text.</summary>
+    /// <summary>Creates a pattern that matches the keys that start with <paramref name="text"/>.</summary>
     /// <param name="text">
-    /// The beginning; with the escapes of its special characters, less than <see cref="MaxLength"/> bytes.
+    /// The literal prefix. After glob characters are escaped, it must be shorter than <see cref="MaxLength"/> bytes.
     /// </param>
-    /// <exception cref="ArgumentException">Longer, or cut inside a character.</exception>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="text"/> is too long or contains an unpaired surrogate.
+    /// </exception>
     public static KeyPattern StartingWith(string text)
     {
         List<byte> bytes = [];
@@ -53,7 +65,7 @@ public readonly struct KeyPattern
         return new(Checked([.. bytes]));
     }
 
-    /// <summary>Whether a key matches.</summary>
+    /// <summary>Returns whether <paramref name="key"/> matches the pattern.</summary>
     public bool Matches(ReadOnlySpan<byte> key)
     {
         ReadOnlySpan<byte> pattern = Bytes.Span;
@@ -87,8 +99,10 @@ public readonly struct KeyPattern
         return pattern[at..].TrimStart(Star).IsEmpty;
     }
 
-    /// <summary>Whether the part of the pattern that begins at a place stands for a byte; if so, moves behind
-    /// it.</summary>
+    /// <summary>
+    /// Returns whether the pattern element at <paramref name="at"/> matches the byte <paramref name="value"/>. On a
+    /// match, advances <paramref name="at"/> past that element.
+    /// </summary>
     private static bool MatchesOne(ReadOnlySpan<byte> pattern, ref int at, byte value)
     {
         int next = at;
@@ -103,7 +117,8 @@ public readonly struct KeyPattern
         return isMatch;
     }
 
-    // A set without its end reaches to the end of the pattern, as in Redis.
+    // Matches one byte against a set such as [a-z]. As in Redis, a set without a closing bracket extends to the end of
+    // the pattern.
     private static bool MatchesSet(ReadOnlySpan<byte> pattern, ref int at, byte value)
     {
         bool isNegated = at < pattern.Length && pattern[at] == Not;
@@ -129,5 +144,5 @@ public readonly struct KeyPattern
 
     private static byte[] Checked(byte[] bytes) => bytes.Length <= MaxLength
         ? bytes
-        : throw new ArgumentException($"A pattern has at most {MaxLength} bytes.", nameof(bytes));
+        : throw new ArgumentException($"A pattern must have at most {MaxLength} bytes.", nameof(bytes));
 }

@@ -1,6 +1,6 @@
 namespace Pinyon;
 
-/// <summary>What a loader may want to know besides the key.</summary>
+/// <summary>Information about a load that is passed to the loader along with the key.</summary>
 public sealed record LoadContext
 {
     internal LoadContext(string group, bool isRefresh)
@@ -13,7 +13,8 @@ public sealed record LoadContext
     public string Group { get; }
 
     /// <summary>
-    /// No caller waits: the old value serves until the new one is there (<see cref="GroupOptions.RefreshAfter"/>).
+    /// Whether this load is a background refresh (see <see cref="GroupOptions.RefreshAfter"/>). No caller waits for a
+    /// refresh; the old value is served until the new value is stored.
     /// </summary>
     public bool IsRefresh { get; }
 }

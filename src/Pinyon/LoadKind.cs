@@ -1,18 +1,18 @@
 namespace Pinyon;
 
-/// <summary>How a load ended.</summary>
+/// <summary>The status with which a load completed.</summary>
 internal enum LoadKind : byte
 {
     Found,
 
     NotFound,
 
-    /// <summary>The loader failed, or brought nonsense.</summary>
+    /// <summary>The loader threw an exception, reported a failure, or returned an invalid result.</summary>
     Failed,
 
-    /// <summary>Not over within the load's own limit, or the caller's.</summary>
+    /// <summary>The load did not complete within the group's load timeout or the caller's timeout.</summary>
     TimedOut,
 
-    /// <summary>The caller's time was over before the load had its turn.</summary>
+    /// <summary>The caller's timeout expired while the load was still queued behind the concurrency limit.</summary>
     Busy,
 }

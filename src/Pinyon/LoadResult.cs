@@ -1,28 +1,43 @@
 namespace Pinyon;
 
-/// <summary>What a loader brought for a key, and how it is to be kept.</summary>
+/// <summary>
+/// The result that a loader returns for one key: a value, "not found" or a failure, with options for caching it.
+/// </summary>
+/// <example>
+/// <code>
+/// return LoadResult.Found(bytes) with { TimeToLive = TimeSpan.FromMinutes(5), Tags = ["users"] };
+/// </code>
+/// </example>
 public sealed record LoadResult
 {
     private LoadResult(LoadKind kind) => Kind = kind;
 
     /// <summary>
-    /// The key has no value. Known for <see cref="GroupOptions.NotFoundTimeToLive"/>, or for its own time to live.
+    /// The result for a key that does not exist at the origin. It is cached for
+    /// <see cref="GroupOptions.NotFoundTimeToLive"/>, unless <see cref="TimeToLive"/> is set.
     /// </summary>
     public static LoadResult NotFound { get; } = new(LoadKind.NotFound);
 
-    /// <summary>How long it may be returned, without jitter; null = as the group says.</summary>
+    /// <summary>
+    /// The time after which the loaded entry expires, with no jitter applied. Null uses the group's default.
+    /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 
-    /// <summary>How long it lives after it was last returned; null = as the group says.</summary>
+    /// <summary>The time without access after which the loaded entry expires. Null uses the group's default.</summary>
     public TimeSpan? TimeToIdle { get; init; }
 
-    /// <summary>A word of the loader's, kept with the value and returned with it.</summary>
+    /// <summary>Application-defined flags, stored with the value and returned with it.</summary>
     public uint Flags { get; init; }
 
-    /// <summary>Names by which entries can be removed together: at most 16, of 1 to 255 bytes in UTF-8.</summary>
+    /// <summary>
+    /// Tags for removing related entries together. An entry can have up to 16 tags of 1 to 255 UTF-8 bytes each.
+    /// </summary>
     public IReadOnlyList<string> Tags { get; init; } = [];
 
-    /// <summary>False: the waiting callers get it, and nothing is kept. Default true.</summary>
+    /// <summary>
+    /// Whether the result is stored in the cache. If false, the result is only returned to the waiting callers. The
+    /// default is true.
+    /// </summary>
     public bool Keep { get; init; } = true;
 
     internal static LoadResult TimedOut { get; } = new(LoadKind.TimedOut);
@@ -33,11 +48,15 @@ public sealed record LoadResult
 
     internal string Message { get; private init; } = "";
 
-    /// <summary>The key has this value, 0 bytes to 64 MB; they must not change afterwards.</summary>
+    /// <summary>
+    /// Creates a successful result with a value of up to 64 MB. Do not modify <paramref name="bytes"/> afterwards.
+    /// </summary>
     public static LoadResult Found(ReadOnlyMemory<byte> bytes) => new(LoadKind.Found) { Bytes = bytes };
 
-    /// <summary>The key could not be loaded, and the message says why: what a loader may also throw.</summary>
-    /// <exception cref="ArgumentNullException">There is no message.</exception>
+    /// <summary>
+    /// Creates a failed result with an error message, which has the same effect as throwing from the loader.
+    /// </summary>
+    /// <exception cref="ArgumentNullException"><paramref name="message"/> is null.</exception>
     public static LoadResult Failed(string message)
     {
         ArgumentNullException.ThrowIfNull(message);

@@ -1,14 +1,25 @@
 namespace Pinyon;
 
-/// <summary>Gets the value of a key that no member has: from a database, another service, a computation.</summary>
+/// <summary>
+/// Loads the value of a key that is not cached from the origin, such as a database, a service or a computation.
+/// </summary>
 /// <remarks>
-/// Runs on the key's owner, on a thread where it may block, once for all callers that ask until it ends. What it throws
-/// reaches all of them as <see cref="CacheFailure.LoadFailed"/> with its message, and is not kept.
+/// The loader runs on the key's owner, on a dedicated thread that it may block. Concurrent requests for one key share a
+/// single call. If the loader throws, all waiting callers get <see cref="CacheFailure.LoadFailed"/> with the
+/// exception's message. Failures are not cached.
 /// </remarks>
-/// <param name="key">The key.</param>
-/// <param name="context">For which group, and why.</param>
+/// <example>
+/// <code>
+/// async (key, context, cancellationToken) =>
+///     await database.FindAsync(key.ToString(), cancellationToken) is { } bytes
+///         ? LoadResult.Found(bytes)
+///         : LoadResult.NotFound
+/// </code>
+/// </example>
+/// <param name="key">The key to load.</param>
+/// <param name="context">The group's name, and whether this load is a background refresh.</param>
 /// <param name="cancellationToken">
-/// Cancelled when no caller waits any more, or at <see cref="GroupOptions.LoadTimeout"/>. A loader that ignores it
-/// delays no caller: they have left, and its result is dropped.
+/// Cancelled when no caller is waiting any more, or after <see cref="GroupOptions.LoadTimeout"/>. A loader that ignores
+/// the token does not delay callers; its result is discarded.
 /// </param>
 public delegate ValueTask<LoadResult> Loader(CacheKey key, LoadContext context, CancellationToken cancellationToken);

@@ -4,58 +4,77 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon;
 
-/// <summary>What a node did since it started, towards the other members. Counts never fall.</summary>
+/// <summary>
+/// The statistics of a node's communication with other members. Counters are totals since the node started.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct NodeStatistics
 {
-    /// <summary>Calls to other members; a batch to one owner is one call.</summary>
+    /// <summary>
+    /// The number of requests that this node sent to other members. A batch for one owner counts as one request.
+    /// </summary>
     public long PeerCalls { get; init; }
 
-    /// <summary>Calls that brought no usable answer.</summary>
+    /// <summary>The number of requests to other members that failed or got an invalid reply.</summary>
     public long PeerErrors { get; init; }
 
-    /// <summary>Calls that other members made here.</summary>
+    /// <summary>The number of requests that this node received from other members.</summary>
     public long PeerRequests { get; init; }
 
-    /// <summary>Those among them from members that see other members than this node does.</summary>
+    /// <summary>
+    /// The number of requests received from members whose ring checksum, and therefore member list, differs from this
+    /// node's.
+    /// </summary>
     public long OtherRings { get; init; }
 
-    /// <summary>Items refused because another member owns them by this node's table.</summary>
+    /// <summary>The number of requested keys that this node redirected because another member owns them.</summary>
     public long Moved { get; init; }
 
-    /// <summary>Writes refused because they came after their own deadline.</summary>
+    /// <summary>The number of writes that this node rejected because they arrived after their deadline.</summary>
     public long Late { get; init; }
 
-    /// <summary>Leases on copies that ended while the copies were being read.</summary>
+    /// <summary>
+    /// The number of read leases that expired while this node was still serving near-cache entries under them.
+    /// </summary>
     public long LeasesLost { get; init; }
 
-    /// <summary>Times a write here waited until the lease of a holder that did not answer was over.</summary>
+    /// <summary>
+    /// The number of times that a write waited for a read lease to expire, because the lease holder did not acknowledge
+    /// an invalidation.
+    /// </summary>
     public long LeaseWaits { get; init; }
 
-    /// <summary>How members find each other and notice deaths, if by gossip.</summary>
+    /// <summary>
+    /// The statistics of the gossip membership protocol. All values are zero if the node does not use gossip.
+    /// </summary>
     public GossipStatistics Gossip { get; init; }
 
-    /// <summary>The port on which members reach this node; zeros if it has none.</summary>
+    /// <summary>
+    /// The statistics of the peer port, on which this node accepts connections from other members. All values are zero
+    /// if the node has no peer port.
+    /// </summary>
     public PortStatistics Port { get; init; }
 
-    /// <summary>The slots that change hands.</summary>
+    /// <summary>The statistics of slot migration to and from this node.</summary>
     public HandoffStatistics Handoff { get; init; }
 
-    /// <summary>Members whose last call was answered.</summary>
+    /// <summary>The number of members that replied to this node's most recent request.</summary>
     public long LinksOpen { get; init; }
 
-    /// <summary>Members that could not be reached at the last call.</summary>
+    /// <summary>The number of members that this node could not reach with its most recent request.</summary>
     public long LinksDown { get; init; }
 
-    /// <summary>Members that were not asked yet.</summary>
+    /// <summary>The number of members that this node has not contacted yet.</summary>
     public long LinksUnused { get; init; }
 
-    /// <summary>Failures of the source of members.</summary>
+    /// <summary>The number of times that the membership provider failed.</summary>
     public long MembershipFaults { get; init; }
 
-    /// <summary>The large messages from and to members that are in memory.</summary>
+    /// <summary>The memory used by large messages that are being sent to or received from other members.</summary>
     public MessageStatistics Messages { get; init; }
 
-    /// <summary>Times a member's clock was seen more than a minute ahead of this machine's.</summary>
+    /// <summary>
+    /// The number of times that another member's clock was seen to be more than a minute ahead of this machine's clock.
+    /// </summary>
     public long ClocksAhead { get; init; }
 }

@@ -16,12 +16,21 @@ using Pinyon.Versions;
 
 namespace Pinyon;
 
-/// <summary>One member of a cluster, running in this process.</summary>
+/// <summary>
+/// A cache node that runs in this process as one member of a cluster. The node stores its share of the entries and
+/// provides access to the cache groups.
+/// </summary>
+/// <example>
+/// <code>
+/// var node = services.GetRequiredService&lt;PinyonNode&gt;();
+/// CacheEntry? user = await node.GetGroup("users").GetAsync("user:42");
+/// </code>
+/// </example>
 public sealed class PinyonNode : IObservedNode, IAsyncDisposable
 {
     private const int TickWork = 10_000;
 
-    /// <summary>Ticks from one look for trouble to the next: a second.</summary>
+    /// <summary>The number of maintenance ticks between two health checks, which amounts to one second.</summary>
     private const int TicksPerLook = 10;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
@@ -102,23 +111,27 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         }
     }
 
-    /// <summary>This node, as the others see it.</summary>
+    /// <summary>This node's identity and address, as other members see them.</summary>
     public Member Self => View.Self;
 
-    /// <summary>The members that own slots, this node among them, sorted by name. Suspects own slots like all others,
-    /// and are shown as alive; <see cref="IMembership.Current"/> tells them apart.</summary>
+    /// <summary>
+    /// The members that own slots, sorted by name and including this node. Suspected members still own their slots and
+    /// are listed as alive; use <see cref="IMembership.Current"/> to see their real state.
+    /// </summary>
     public ImmutableArray<Member> Members => View.Members;
 
-    /// <summary>Fingerprint of the slot table: members that show the same one agree on every key's owner.</summary>
+    /// <summary>
+    /// A checksum of this node's slot table. Members with the same checksum agree on the owner of every key.
+    /// </summary>
     public ulong Ring => View.Ring;
 
     /// <summary>
-    /// Whether other members have shown another <see cref="Ring"/> for more than 10 s. They have different lists of
-    /// members, so reads can be stale and writes can be lost to some of them.
+    /// Whether other members have reported a different <see cref="Ring"/> for more than 10 seconds. The member lists
+    /// then differ, so reads can be stale and some members can miss writes.
     /// </summary>
     public bool DisagreesOnMembers => _watch.Disagrees;
 
-    /// <summary>What this node did so far towards the others.</summary>
+    /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
     public NodeStatistics Statistics => new()
     {
         PeerCalls = _node.Counters.PeerCalls.Value,
@@ -150,46 +163,53 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
 
     internal Absences Absences { get; }
 
-    /// <summary>Messages to all members.</summary>
+    /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
     internal Channels Channels { get; }
 
-    /// <summary>Whether <see cref="LeaveAsync"/> was called.</summary>
+    /// <summary>Whether <see cref="LeaveAsync"/> has been called.</summary>
     internal bool IsLeaving => _node.IsLeaving;
 
-    /// <summary>Reads the statistics of the port where other members reach it; null before there is one.</summary>
+    /// <summary>The callback that reads the peer port's statistics, or null while the node has no peer port.</summary>
     internal Func<PortStatistics>? ReadPort { get; set; }
 
-    /// <summary>Where the members come from.</summary>
+    /// <summary>The membership provider that supplies the member list.</summary>
     internal IMembership Membership => _views.Membership;
 
-    /// <summary>The bound on what is in memory of messages, to others and from them.</summary>
+    /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
 
-    /// <summary>Where a transport takes the requests of other members.</summary>
+    /// <summary>The handler to which the transport passes requests from other members.</summary>
     internal IPeerHandler Handler { get; }
 
-    /// <summary>The group of that name.</summary>
-    /// <exception cref="ArgumentException">The node was started without such a group.</exception>
+    /// <summary>Returns the cache group named <paramref name="name"/>.</summary>
+    /// <exception cref="ArgumentException">The node has no group with that name.</exception>
     public Group Group(string name) => _groups.TryGetValue(name, out Group? group)
         ? group
         : throw new ArgumentException(
-            $"There is no group '{name}'; there is {string.Join(", ", _groups.Keys)}.", nameof(name));
+            $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
 
-    /// <summary>Who owns a key, by this node's table.</summary>
+    /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
     public Member OwnerOf(CacheKey key) => View.OwnerOf(key.Slot);
 
-    /// <summary>Asks a member now whether it answers. Requests follow the result at once: they go to a member that is
-    /// back, and to the stand-ins of one that is silent for a second. Concurrent calls share a ping.</summary>
-    /// <returns>True for this node itself; false for a name that no member has.</returns>
+    /// <summary>
+    /// Pings a member and updates request routing at once: requests return to a member that has recovered, and go to
+    /// fallback nodes if the member does not reply within a second. Concurrent calls share one ping.
+    /// </summary>
+    /// <returns>True if the member replied or is this node; false if the member is unreachable or unknown.</returns>
     public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default) =>
         View.Find(member) is { } link ? await link.AnswersAsync().WaitAsync(cancellationToken) : member == Self.Name;
 
     /// <summary>
-    /// Takes over the keys that this node shall own. Call it when other members can reach the node; until they have
-    /// brought everything, they answer in its place.
+    /// Starts importing the slots that are assigned to this node. Call this method once other members can reach the
+    /// node. The previous owners serve each slot until its entries have been migrated.
     /// </summary>
-    /// <returns>Completes when it is known who has which keys, which takes 1.5 s at most for a silent member.</returns>
-    /// <exception cref="NameTakenException">Another node answers where the list of members has this one.</exception>
+    /// <returns>
+    /// A task that completes when the current owner of every slot is known. An unresponsive member delays the task by
+    /// at most 1.5 seconds.
+    /// </returns>
+    /// <exception cref="NameTakenException">
+    /// Another node with this node's name is already running at the address in the member list.
+    /// </exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         if (Membership is not IJoinedMembership) await ThrowIfNameIsTakenAsync(cancellationToken);
@@ -198,19 +218,21 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Brings all entries to the members that come next, and forwards requests from then on. Call it before the node
-    /// ends, while others can still reach it; it gets its keys back when it joins again.
+    /// Migrates all entries to their next owners, and forwards requests to those owners from then on. Call this method
+    /// before disposing the node, while other members can still reach it. The node gets its slots back when it joins
+    /// again.
     /// </summary>
-    /// <param name="cancellationToken">Ends the wait: what is not there yet is lost with this node.</param>
+    /// <param name="cancellationToken">
+    /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
+    /// </param>
     public Task LeaveAsync(CancellationToken cancellationToken = default) => _gives.LeaveAsync(cancellationToken);
 
-    /// <summary>Ends the node and returns its memory. Stop everything that still asks it first.</summary>
+    /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();
 
-    /// <summary>What this node has and does of a group.</summary>
+    /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
     internal GroupOwner OwnerFor(string group) => _owners[group];
 
-    // Each group's store asks again for its own share; together they must fit too.
     private static List<string> FaultsOf(PinyonNodeOptions options)
     {
         List<string> faults = [.. options.Validate()];
@@ -219,17 +241,19 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         return faults;
     }
 
+    // Checks the total budget up front. Each group's store later checks only its own share.
     private static void ThrowIfNotAvailable(long bytes)
     {
         long left = EntryStore.AvailableBytes;
         if (bytes > left)
         {
             throw new MemoryNotAvailableException(
-                $"{nameof(PinyonNodeOptions.MemoryBytes)} asks for {bytes} bytes, and only {left} are left.");
+                $"{nameof(PinyonNodeOptions.MemoryBytes)} is {bytes} bytes, but only {left} bytes are available.");
         }
     }
 
-    // A list cannot say whether a name is in use, but the member at its address can.
+    // A static member list cannot detect a name conflict, so probe this node's own listed address and check that the
+    // run ID in the reply belongs to this process.
     private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
     {
         if (_probe is null || View.Links.IsEmpty) return;
@@ -268,14 +292,16 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         }
         catch (Exception fault)
         {
-            // In a timer it would end the process. Reported once until a tick succeeds.
+            // An exception that escapes a timer callback would terminate the process. Log only the first failure until
+            // a tick succeeds again.
             if (!_isUpkeepFailing) NodeLog.UpkeepFailed(_node.Logger, fault);
             _isUpkeepFailing = true;
         }
     }
 
-    /// <summary>What a node has made so far, in its order. All of it is disposed, from the last to the first, whatever
-    /// one of them throws.</summary>
+    /// <summary>
+    /// Owns the node's components and disposes them in reverse order of creation, even if some of them throw.
+    /// </summary>
     private sealed class NodeParts : IAsyncDisposable
     {
         private readonly Stack<object> _parts = [];
@@ -308,7 +334,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             }
 
             _ended.SetResult();
-            if (faults.Count > 0) throw new AggregateException("Parts of the node did not end well.", faults);
+            if (faults.Count > 0) throw new AggregateException("Failed to dispose parts of the node.", faults);
         }
     }
 }

@@ -2,31 +2,42 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>What others have of the port on which a node answers members, now; and what they were refused since it
-/// started.</summary>
+/// <summary>
+/// The statistics of the peer port, on which a node accepts connections from other members: current usage, and
+/// rejections since the node started.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct PortStatistics
 {
-    /// <summary>Connections that have not shown yet what they are, and who.</summary>
+    /// <summary>The number of accepted connections that have not completed their handshake.</summary>
     public long Arriving { get; init; }
 
-    /// <summary>Open lanes: connections for short requests.</summary>
+    /// <summary>The number of open peer connections, which carry small requests.</summary>
     public long Lanes { get; init; }
 
-    /// <summary>Open connections for large messages.</summary>
+    /// <summary>The number of open bulk (HTTP/2) connections, which carry large messages.</summary>
     public long Connections { get; init; }
 
-    /// <summary>Connections that were closed because they proved nothing in time, broke a rule or lost their place.
+    /// <summary>
+    /// The number of connections that the node closed because of a handshake timeout, a protocol violation or a
+    /// connection limit.
     /// </summary>
     public long Closed { get; init; }
 
-    /// <summary>Requests that were refused because too many of their kind waited.</summary>
+    /// <summary>
+    /// The number of requests that were rejected because too many requests of the same kind were already waiting.
+    /// </summary>
     public long Refused { get; init; }
 
-    /// <summary>Replies that wait to be fetched, because they were too long for a lane.</summary>
+    /// <summary>
+    /// The number of replies that were too large for a peer connection and are waiting to be fetched over a bulk
+    /// connection.
+    /// </summary>
     public long ParkedReplies { get; init; }
 
-    /// <summary>Bytes of frames that came in part, and of replies that were not read, of all lanes; those of lanes with
-    /// less than 64 KB are not counted.</summary>
+    /// <summary>
+    /// The bytes buffered for partly received frames and unread replies on all peer connections. Connections that
+    /// buffer less than 64 KB are not counted.
+    /// </summary>
     public long LaneBytes { get; init; }
 }

@@ -1,7 +1,7 @@
 namespace Pinyon;
 
-/// <summary>What became of one key of a batch of removals.</summary>
+/// <summary>The result for one key of a batch removal.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="IsRemoved">Whether there was an entry, and it is gone.</param>
-/// <param name="Error">Why the key could not be served; null if it was.</param>
+/// <param name="IsRemoved">Whether the key had an entry that was removed.</param>
+/// <param name="Error">The error for this key, or null if the operation succeeded.</param>
 public readonly record struct RemoveResult(CacheKey Key, bool IsRemoved, CacheException? Error);

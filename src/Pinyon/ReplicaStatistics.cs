@@ -2,18 +2,25 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>What replicas of a group did since this node started (<see cref="GroupOptions.Replicas"/>).</summary>
+/// <summary>
+/// The replication statistics of one group since this node started. See <see cref="GroupOptions.Replicas"/>.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct ReplicaStatistics
 {
-    /// <summary>Entries and removals of this node that replicas have taken, once for each replica.</summary>
+    /// <summary>
+    /// The number of this node's entries and removals that replicas have accepted, counted once per replica.
+    /// </summary>
     public long Kept { get; init; }
 
     /// <summary>
-    /// Those that a replica has not: it could not be reached, did not answer within a second, or had no room.
+    /// The number of entries and removals that a replica missed, because the replica was unreachable, did not reply
+    /// within a second, or had no free space.
     /// </summary>
     public long Skipped { get; init; }
 
-    /// <summary>Keys that this node read at further members because their owner could not be reached.</summary>
+    /// <summary>
+    /// The number of keys that this node read from a fallback node because the owner was unreachable.
+    /// </summary>
     public long StandInReads { get; init; }
 }

@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>How far a walk over the keys of the cluster has come: a member, and a position in its keys.</summary>
+/// <summary>The position of a cluster-wide key scan: a member, and a position within that member's keys.</summary>
 /// <remarks>
-/// <c>default</c> begins a walk, and also ends one (<see cref="ScanPage.Next"/>). Members are walked in the order of
-/// their names, so a cursor stays good when members join or leave: the keys of a member that left are passed over.
+/// The <c>default</c> value starts a scan, and in <see cref="ScanPage.Next"/> it marks the end. Members are scanned in
+/// name order, so a cursor remains valid when members join or leave. A member that has left is skipped.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct ScanCursor
@@ -17,16 +17,18 @@ public readonly record struct ScanCursor
         Position = position;
     }
 
-    /// <summary>The member whose keys come next; null = the first one.</summary>
+    /// <summary>The name of the member to scan next, or null to start with the first member.</summary>
     public string? Member { get; }
 
-    /// <summary>The position in its keys, which only that member understands; 0 = their beginning.</summary>
+    /// <summary>
+    /// An opaque position within the keys of <see cref="Member"/>, or 0 to start with that member's first key.
+    /// </summary>
     public ulong Position { get; }
 
-    /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <param name="text"><c>0</c>, or a position in hexadecimal digits, a dot and a member's name.</param>
-    /// <param name="cursor">The cursor; <c>default</c> if the text is not a cursor.</param>
-    /// <returns>Whether the text is a cursor.</returns>
+    /// <summary>Parses a cursor from the text that <see cref="ToString"/> produces.</summary>
+    /// <param name="text">Either <c>0</c>, or a hexadecimal position followed by a dot and a member name.</param>
+    /// <param name="cursor">The parsed cursor, or <c>default</c> if parsing fails.</param>
+    /// <returns>True if <paramref name="text"/> is a valid cursor.</returns>
     public static bool TryParse(string? text, out ScanCursor cursor)
     {
         cursor = default;
@@ -44,6 +46,6 @@ public readonly record struct ScanCursor
         return true;
     }
 
-    /// <summary>The cursor as text, for clients to send back.</summary>
+    /// <summary>Formats the cursor as text that a client can send back to continue the scan.</summary>
     public override string ToString() => Member is null ? "0" : $"{Position:x}.{Member}";
 }

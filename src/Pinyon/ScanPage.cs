@@ -1,12 +1,13 @@
 namespace Pinyon;
 
-/// <summary>A part of the keys of the cluster.</summary>
+/// <summary>One page of keys from a cluster-wide scan.</summary>
 /// <param name="Keys">
-/// Some keys, in no order: none, if none of those that were looked at matched; and a few more than were asked for.
+/// The keys, in no particular order. The list is empty if no examined key matched, and can be slightly longer than
+/// requested.
 /// </param>
-/// <param name="Next">Where to go on; <c>default</c> = these were the last.</param>
+/// <param name="Next">The cursor for the next page, or <c>default</c> if this is the last page.</param>
 public sealed record ScanPage(IReadOnlyList<CacheKey> Keys, ScanCursor Next)
 {
-    /// <summary>Whether all keys have been seen.</summary>
+    /// <summary>Whether this is the last page of the scan.</summary>
     public bool IsLast => Next == default;
 }

@@ -1,10 +1,10 @@
 namespace Pinyon;
 
-/// <summary>A long value that is read once, from its beginning to its end, in pieces.</summary>
+/// <summary>The base class of read-only, forward-only streams over a large value.</summary>
 /// <remarks>
-/// Its bytes stay where they are until they are read: in the store of this node, or at the member that sends them.
+/// The value is not buffered. Its bytes stay in this node's store, or at the sending member, until they are read.
 /// </remarks>
-/// <param name="length">The value's length in bytes.</param>
+/// <param name="length">The length of the value, in bytes.</param>
 internal abstract class ValueStream(long length) : Stream
 {
     private long _position;
@@ -17,12 +17,12 @@ internal abstract class ValueStream(long length) : Stream
 
     public sealed override long Length => length;
 
-    /// <summary>How many bytes were read.</summary>
-    /// <exception cref="NotSupportedException">It was set.</exception>
+    /// <summary>The number of bytes that have been read so far.</summary>
+    /// <exception cref="NotSupportedException">The property is set.</exception>
     public sealed override long Position
     {
         get => _position;
-        set => throw new NotSupportedException("A value is read from its beginning to its end.");
+        set => throw new NotSupportedException("A value stream does not support seeking.");
     }
 
     public sealed override async ValueTask<int> ReadAsync(
@@ -36,12 +36,12 @@ internal abstract class ValueStream(long length) : Stream
         return count;
     }
 
-    /// <summary>Reads as many bytes as the buffer has.</summary>
+    /// <summary>Reads until <paramref name="buffer"/> is full.</summary>
     /// <remarks>
-    /// As <see cref="Stream.ReadExactlyAsync(Memory{byte}, CancellationToken)"/>, which goes on on the thread pool,
-    /// where a simulated world must not be.
+    /// This replaces <see cref="Stream.ReadExactlyAsync(Memory{byte}, CancellationToken)"/>, which continues on the
+    /// thread pool and would break the determinism of simulation tests.
     /// </remarks>
-    /// <exception cref="EndOfStreamException">There are fewer.</exception>
+    /// <exception cref="EndOfStreamException">The value ends before the buffer is full.</exception>
     public async ValueTask FillAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
         while (!buffer.IsEmpty)
@@ -56,7 +56,10 @@ internal abstract class ValueStream(long length) : Stream
         byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    /// <exception cref="NotSupportedException">Always: a value may come from another member.</exception>
+    /// <summary>
+    /// Not supported, because the value may have to be received from another member. Read asynchronously instead.
+    /// </summary>
+    /// <exception cref="NotSupportedException">Always.</exception>
     public sealed override int Read(byte[] buffer, int offset, int count) =>
         throw new NotSupportedException($"Use {nameof(ReadAsync)}.");
 
@@ -70,10 +73,12 @@ internal abstract class ValueStream(long length) : Stream
     {
     }
 
-    /// <summary>Reads the next bytes.</summary>
-    /// <param name="destination">Never empty, and never longer than the rest of the value.</param>
+    /// <summary>Reads the next bytes of the value into <paramref name="destination"/>.</summary>
+    /// <param name="destination">
+    /// The buffer to fill. It is never empty, and never longer than the rest of the value.
+    /// </param>
     /// <param name="cancellationToken">Cancels the read.</param>
-    /// <returns>How many there were, at least one.</returns>
-    /// <exception cref="IOException">The rest of the value cannot be had.</exception>
+    /// <returns>The number of bytes read, at least 1.</returns>
+    /// <exception cref="IOException">The rest of the value is no longer available.</exception>
     protected abstract ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken);
 }

@@ -3,7 +3,7 @@ using Pinyon.Store;
 
 namespace Pinyon;
 
-/// <summary>What must hold of a key's entry for a write to happen.</summary>
+/// <summary>A condition on a key's current entry that must hold for a conditional write to be applied.</summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct WriteCondition
 {
@@ -13,16 +13,19 @@ public readonly record struct WriteCondition
         Expected = expected;
     }
 
-    /// <summary>There is no entry. That a key is known to have no value counts as none.</summary>
+    /// <summary>Writes only if the key has no entry. A cached "not found" result counts as no entry.</summary>
     public static WriteCondition IfAbsent { get; } = new(Condition.IfAbsent);
 
-    /// <summary>There is an entry.</summary>
+    /// <summary>Writes only if the key has an entry.</summary>
     public static WriteCondition IfPresent { get; } = new(Condition.IfPresent);
 
     internal Condition When { get; }
 
     internal ulong Expected { get; }
 
-    /// <summary>The entry is still the one that was read with this <see cref="CacheEntry.Version"/>.</summary>
+    /// <summary>
+    /// Returns a condition that holds only if the entry's <see cref="CacheEntry.Version"/> equals
+    /// <paramref name="version"/> (compare-and-set).
+    /// </summary>
     public static WriteCondition IfVersion(ulong version) => new(Condition.IfVersion, version);
 }

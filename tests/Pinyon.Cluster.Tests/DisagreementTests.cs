@@ -42,6 +42,6 @@ public sealed class DisagreementTests
     {
         string text = await client.GetStringAsync(new Uri(node.Http, "statz"), TestContext.Current.CancellationToken);
         using var statistics = JsonDocument.Parse(text);
-        return statistics.RootElement.GetProperty("node").GetProperty("moved").GetInt64();
+        return statistics.RootElement.GetProperty("node").GetProperty("redirects").GetInt64();
     }
 }

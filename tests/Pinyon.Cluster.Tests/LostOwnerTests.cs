@@ -104,7 +104,7 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
     {
         using HttpResponseMessage answer = await cluster.GetAsync(node, "statz");
         JsonNode statistics = JsonNode.Parse(await answer.Content.ReadAsStringAsync(Cancellation))!;
-        return (long)statistics["groups"]!["default"]!["copies"]!["hits"]! > 0;
+        return (long)statistics["groups"]!["default"]!["nearCache"]!["hits"]! > 0;
     }
 
     /// <summary>The keys that a node does not find, of all that were acknowledged.</summary>

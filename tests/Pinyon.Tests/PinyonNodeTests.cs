@@ -22,7 +22,7 @@ public sealed class PinyonNodeTests
         };
 
         Should.Throw<MemoryNotAvailableException>(() => new PinyonNode(options))
-            .Message.ShouldStartWith($"MemoryBytes asks for {4 * each} bytes, and only ");
+            .Message.ShouldStartWith($"MemoryBytes is {4 * each} bytes, but only ");
     }
 
     [Fact]

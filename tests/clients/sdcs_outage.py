@@ -54,7 +54,7 @@ def work_during(cluster, written, command):
 def is_whole(cluster):
     seen = [json.loads(cluster.ask("GET", "/healthz", node=node)[2])["members"] for node in cluster.nodes]
     return set(seen) == {len(cluster.nodes)} and not any(
-        node["linksDown"] or node["handoff"]["slotsAwaited"] for node in cluster.statistics())
+        node["linksDown"] or node["migration"]["slotsImporting"] for node in cluster.statistics())
 
 
 def steps(cluster, kill, start):

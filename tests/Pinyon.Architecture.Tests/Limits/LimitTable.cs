@@ -24,7 +24,7 @@ internal static class LimitTable
             Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed",
             Time = "{PeerDoor.ArrivalTime}",
             WhenFull = "The oldest is closed; a member shows it at once",
-            Shown = ["node.port.arriving", "node.port.closed"],
+            Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
@@ -34,7 +34,7 @@ internal static class LimitTable
                 + "1/8 of them for strangers",
             Time = "{LaneService.HelloTime} for the hello",
             WhenFull = "The oldest is closed, a stranger's before a member's",
-            Shown = ["node.port.lanes", "node.port.closed"],
+            Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
@@ -43,7 +43,7 @@ internal static class LimitTable
             Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed; "
                 + "1/8 of them for strangers",
             WhenFull = "The oldest is closed, a stranger's before a member's",
-            Shown = ["node.port.connections", "node.port.closed"],
+            Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
@@ -66,7 +66,7 @@ internal static class LimitTable
             Resource = "Calls on one of them that are cancelled before anything of their message came",
             Bound = "{CancelledCalls.Most} more than are carried out",
             WhenFull = "The connection is closed",
-            Shown = ["node.port.closed"],
+            Shown = ["node.peerPort.closed"],
             Test = "HostileKindsTests.Member_ThatCancelsItsCallsAtOnce_LosesItsConnection",
         },
         new()
@@ -144,7 +144,7 @@ internal static class LimitTable
             Resource = "A frame of a lane",
             Bound = "{LaneFrame.MaxSize:bytes}",
             WhenFull = "The lane is closed",
-            Shown = ["node.port.closed"],
+            Shown = ["node.peerPort.closed"],
             Test = "LaneInputTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
         },
         new()
@@ -154,7 +154,7 @@ internal static class LimitTable
                 + "{LanePlaces.MaxOthers} others",
             Time = "The request's deadline",
             WhenFull = "The next one of its kind fails as busy",
-            Shown = ["node.port.refused"],
+            Shown = ["node.peerPort.refused"],
             Test = "LanePlacesTests.Loads_InAllTheirPlaces_RefuseTheNextLoadAndNoRevocation",
         },
         new()
@@ -172,7 +172,7 @@ internal static class LimitTable
             Bound = "{LaneService.MaxUnread:bytes}, and as much again of short ones",
             Time = "{LaneOutput.PieceTime} for each {LaneOutput.Piece:bytes}",
             WhenFull = "Longer ones are parked; then the lane is closed",
-            Shown = ["node.port.laneBytes", "node.port.closed"],
+            Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
         },
         new()
@@ -180,7 +180,7 @@ internal static class LimitTable
             Resource = "Frames that came in part, and replies not read, of all lanes together",
             Bound = "{LaneMemory.MaxBytes:bytes}",
             WhenFull = "The lane that has most of it is closed",
-            Shown = ["node.port.laneBytes", "node.port.closed"],
+            Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Clients_WithFramesThatComeInPart_LoseThoseThatHoldMost",
         },
         new()
@@ -189,7 +189,7 @@ internal static class LimitTable
             Bound = "{ParkedReplies.MaxCount}",
             Time = "{ParkedReplies.Life}",
             WhenFull = "The lane that has most of them loses its oldest one, or its next one",
-            Shown = ["node.port.parkedReplies"],
+            Shown = ["node.peerPort.deferredReplies"],
             Test = "ParkedRepliesTests.Park_WithoutAPlace_TakesItFromTheLaneThatHasMost",
         },
         new()
@@ -277,7 +277,7 @@ internal static class LimitTable
             Bound = "1/{GroupCopies.CachePart} of the group's memory",
             Time = "{EntryTimes.CopyLife:ms}",
             WhenFull = "Others are evicted",
-            Shown = ["groups.*.copies.bytes", "groups.*.copies.evicted"],
+            Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
             Test = "CopyCacheTests.Keep_OfMoreThanFits_StaysWithinTheMemory",
         },
         new()
@@ -286,7 +286,7 @@ internal static class LimitTable
             Bound = "1/{GroupCopies.TablePart} of the group's memory",
             Time = "{EntryTimes.CopyLife:ms}",
             WhenFull = "No copy is granted",
-            Shown = ["groups.*.copies.granted"],
+            Shown = ["groups.*.nearCache.granted"],
             Test = "CopyTableTests.Grant_WhenTheTableIsFull_IsRefusedUntilRecordsAreOver",
         },
         new()
@@ -313,7 +313,7 @@ internal static class LimitTable
                 + "{PassWindow.WindowBytesWhileLeaving:bytes} in a leave",
             Time = "{ReplicaCalls.CatchUpTime} for a call",
             WhenFull = "The pass waits",
-            Shown = ["node.handoff.bytes"],
+            Shown = ["node.migration.bytes"],
             Test = "HandoffPaceTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
         },
         new()

@@ -142,8 +142,8 @@ internal sealed class LocalCluster : IAsyncDisposable
 
     private async Task<long> MovingAsync(ServerNode node)
     {
-        JsonElement handoff = (await StatisticsAsync(node)).GetProperty("node").GetProperty("handoff");
-        return handoff.GetProperty("slotsAwaited").GetInt64() + handoff.GetProperty("slotsLeaving").GetInt64();
+        JsonElement handoff = (await StatisticsAsync(node)).GetProperty("node").GetProperty("migration");
+        return handoff.GetProperty("slotsImporting").GetInt64() + handoff.GetProperty("slotsMigrating").GetInt64();
     }
 
     private async Task<long> EntriesAsync(ServerNode node) =>
