@@ -51,7 +51,7 @@ def milliseconds(flags):
     podman("rm --force node")
     return 1000 * (healthy - began), 1000 * (started - began)
 
-SECRET = "-v secret:/var/lib/pinyon -e PINYON__MAKE_SECRET=on -e PINYON__PEER_SECRET_FILE=/var/lib/pinyon/secret"
+SECRET = "-v secret:/var/lib/pinyon -e PINYON__GENERATE_SECRET=on -e PINYON__PEER_SECRET_FILE=/var/lib/pinyon/secret"
 print("| `podman start` to the answer of /healthz, ms | median | worst | podman's part, median |\n|---|--:|--:|--:|")
 for name, flags in [("host network", "--network host"), ("published port", "-p 8000:8000"),
                     ("published port, cluster secret", f"-p 8000:8000 {SECRET}")]:

@@ -6,7 +6,7 @@ services:
     environment:
       PINYON__PEER_LISTEN: 0.0.0.0:7946
       PINYON__PEER_SECRET_FILE: /var/lib/pinyon/secret
-      PINYON__MAKE_SECRET: "on"
+      PINYON__GENERATE_SECRET: "on"
       PINYON__MEMORY: 256MB
       # Every entry is on two nodes, so one that is killed takes nothing with it.
       PINYON__GROUPS: default;replicas=1
@@ -20,7 +20,7 @@ services:
       timeout: 4s
       start_period: 10s
     restart: on-failure
-    # --handoff-time and --drain-time, and 5 s more.
+    # --migration-timeout and --drain-timeout, and 5 s more.
     stop_grace_period: 40s
     # PINYON__MEMORY, 128 MB for the process, and room for large requests and messages.
     mem_limit: 768m

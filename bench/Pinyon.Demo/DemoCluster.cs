@@ -30,7 +30,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
             Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
             "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
             "--memory", "48MB", "--request-timeout", "30s",
-            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;hot-reads=20",
+            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20",
         ];
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", words)

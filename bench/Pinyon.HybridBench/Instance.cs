@@ -34,7 +34,7 @@ internal sealed class Instance(HybridCache near, HybridCache far)
         builder.AddPinyon(options => options.Name = name).UseStatic(members)
             .AddHybridCache()
             .AddKeyedHybridCache("far", options => options.MaximumLocalEntries = 0)
-            .AddGroup("hybrid-far", group => group with { HotCopies = false });
+            .AddGroup("hybrid-far", group => group.EnableNearCache = false);
         IHost host = builder.Build();
         await host.StartAsync();
         return host;

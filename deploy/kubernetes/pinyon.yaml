@@ -76,8 +76,8 @@ spec:
             - {name: PINYON__JOIN, value: "pinyon-members:7946"}
             - {name: PINYON__CLUSTER, value: "pinyon"}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
-            - {name: PINYON__HANDOFF_TIME, value: 30s}
-            - {name: PINYON__DRAIN_TIME, value: 5s}
+            - {name: PINYON__MIGRATION_TIMEOUT, value: 30s}
+            - {name: PINYON__DRAIN_TIMEOUT, value: 5s}
             - {name: PINYON__GROUPS, value: "default;replicas=1"}
             - {name: PINYON__MEMORY, value: "256MB"}
           startupProbe:

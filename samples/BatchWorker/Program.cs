@@ -3,6 +3,6 @@ using BatchWorker;
 using Pinyon.AspNetCore;
 
 var builder = Host.CreateApplicationBuilder(args);
-builder.AddPinyon().AddGroup("prices", group => group with { BatchLoader = Supplier.QuoteAsync });
+builder.AddPinyon().AddGroup("prices", group => group.BatchLoader = Supplier.QuoteAsync);
 builder.Services.AddHostedService<Invoices>();
 builder.Build().Run();

@@ -47,7 +47,7 @@ public sealed class PinyonBuilder
     /// <summary>Adds a group of plain keys and values, or changes one that is there.</summary>
     /// <param name="name">Its name, which is also the key of the service <see cref="Group"/>.</param>
     /// <param name="configure">What differs from the defaults.</param>
-    public PinyonBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null)
+    public PinyonBuilder AddGroup(string name, Action<GroupOptions>? configure = null)
     {
         Options.Configure(options => options.AddGroup(name, configure));
         return this;
@@ -59,12 +59,12 @@ public sealed class PinyonBuilder
     /// <param name="configure">What differs from the defaults.</param>
     public PinyonBuilder AddGroup<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
-        string name, Func<GroupOptions, GroupOptions>? configure = null)
+        string name, Action<GroupOptions>? configure = null)
         where TLoader : class, IGroupLoader
     {
         Services.TryAddScoped<TLoader>();
         Options.Configure<IServiceScopeFactory>((options, scopes) => options
-            .AddGroup(name, group => group with { Loader = new ScopedLoader<TLoader>(scopes).LoadAsync })
+            .AddGroup(name, group => group.Loader = new ScopedLoader<TLoader>(scopes).LoadAsync)
             .AddGroup(name, configure));
         return this;
     }

@@ -51,7 +51,7 @@ public static class PinyonMembers
         });
     }
 
-    private static string? AddSeed(PinyonOptions options, string text) => MemberAddresses.Read(text, options.Join.Add);
+    private static string? AddSeed(PinyonOptions options, string text) => MemberAddresses.Read(text, options.Seeds.Add);
 
     private static string? AddMember(PinyonOptions options, string text) =>
         text.Split('=') is [var name, var address] && Member.IsName(name)

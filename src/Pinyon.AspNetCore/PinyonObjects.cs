@@ -42,7 +42,7 @@ public static class PinyonObjects
     /// <summary>Adds a group of objects: the service <see cref="TypedGroup{T}"/>, by its name as key, and without a key
     /// for the first group of that type.</summary>
     public static PinyonBuilder AddTypedGroup<T>(
-        this PinyonBuilder builder, string name, Func<GroupOptions, GroupOptions>? configure = null)
+        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
         where T : class
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -57,7 +57,7 @@ public static class PinyonObjects
     /// <summary>Same, and the owner of a missing key loads it with a service, scoped unless it is registered.</summary>
     public static PinyonBuilder AddTypedGroup<
         T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
-        this PinyonBuilder builder, string name, Func<GroupOptions, GroupOptions>? configure = null)
+        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
         where T : class
         where TLoader : class, ITypedLoader<T>
     {

@@ -36,9 +36,9 @@ public sealed class PinyonOptions
     /// <summary>
     /// Where other members may be, in place of a list of all: any one that lives is enough, and this node may be among
     /// them. The members find each other by gossip. None, the default: this node waits for others to join it, if it has
-    /// a <see cref="PeerEndPoint"/>.
+    /// a <see cref="PeerEndpoint"/>.
     /// </summary>
-    public IList<HostPort> Join { get; } = [];
+    public IList<HostPort> Seeds { get; } = [];
 
     /// <summary>
     /// A DNS name with an address for each member, and the port at which all of them listen. Null, the default: none.
@@ -47,7 +47,7 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// Whether the instances on this machine form a cluster over loopback: those of this application, or those with the
-    /// same <see cref="Cluster"/> if that is set. Null, the default: in the Development environment, unless other
+    /// same <see cref="ClusterName"/> if that is set. Null, the default: in the Development environment, unless other
     /// options say where members or this node are, or a test hosts the application.
     /// </summary>
     public bool? JoinLocal { get; set; }
@@ -56,13 +56,13 @@ public sealed class PinyonOptions
     /// The name of the cluster, for members that find each other; default <c>pinyon</c>. Those of another name are not
     /// heard.
     /// </summary>
-    public string Cluster { get; set; } = new GossipOptions { Self = null! }.Cluster;
+    public string ClusterName { get; set; } = new GossipOptions { Self = null! }.Cluster;
 
     /// <summary>
-    /// Where the others reach this node, unless a list says it. Null, the default: at <see cref="PeerEndPoint"/>, or
+    /// Where the others reach this node, unless a list says it. Null, the default: at <see cref="PeerEndpoint"/>, or
     /// else at the machine's only IPv4 address.
     /// </summary>
-    public HostPort? Advertise { get; set; }
+    public HostPort? AdvertisedEndpoint { get; set; }
 
     /// <summary>
     /// This node's share of the keys against the others', 0 to <see cref="Member.MaxWeight"/>, if members find each
@@ -85,7 +85,7 @@ public sealed class PinyonOptions
     /// addresses of the machine; only on loopback if the entry is there and members have no secret or certificates. A
     /// node that is alone does not listen.
     /// </summary>
-    public IPEndPoint? PeerEndPoint { get; set; }
+    public IPEndPoint? PeerEndpoint { get; set; }
 
     /// <summary>
     /// A file with the secret of the cluster, by which members know each other; the same on all of them.
@@ -118,10 +118,10 @@ public sealed class PinyonOptions
     /// ends sooner, and loses what is not there yet. It is part of the host's <c>ShutdownTimeout</c> (30 s), whose rest
     /// is left for the application's requests.
     /// </summary>
-    public TimeSpan HandoffTime { get; set; } = TimeSpan.FromSeconds(25);
+    public TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
 
-    /// <inheritdoc cref="PinyonNodeOptions.HandoffBytesPerSecond"/>
-    public long HandoffBytesPerSecond { get; set; }
+    /// <inheritdoc cref="PinyonNodeOptions.MigrationBytesPerSecond"/>
+    public long MigrationBytesPerSecond { get; set; }
 
     /// <summary>The groups, with the same names on every member. None, the default: <c>default</c>.</summary>
     public IList<GroupOptions> Groups { get; } = [];
@@ -154,7 +154,7 @@ public sealed class PinyonOptions
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
     /// <summary>Where this node asks for the members: its seeds, the DNS name, or etcd.</summary>
-    internal HostPort[] Contacts => Dns is { } name ? [name] : [.. Join, .. Etcd?.Addresses ?? []];
+    internal HostPort[] Contacts => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
 
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
 
@@ -163,20 +163,20 @@ public sealed class PinyonOptions
 
     /// <summary>Whether members find each other: there is no list, and others can reach this node.</summary>
     internal bool FindsMembers =>
-        Members.Count == 0 && Membership is null && (Contacts.Length > 0 || PeerEndPoint is { Port: > 0 });
+        Members.Count == 0 && Membership is null && (Contacts.Length > 0 || PeerEndpoint is { Port: > 0 });
 
-    internal int OwnPort => PeerEndPoint is { Port: > 0 } endpoint ? endpoint.Port : Dns?.Port ?? UsualPort;
+    internal int OwnPort => PeerEndpoint is { Port: > 0 } endpoint ? endpoint.Port : Dns?.Port ?? UsualPort;
 
     /// <summary>Adds a group, or changes one that is there.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="configure">What differs from the defaults, or from what the group is so far.</param>
-    public PinyonOptions AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null)
+    public PinyonOptions AddGroup(string name, Action<GroupOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         int place = 0;
         while (place < Groups.Count && !string.Equals(Groups[place]?.Name, name, StringComparison.Ordinal)) place++;
         if (place == Groups.Count) Groups.Add(new GroupOptions { Name = name });
-        if (configure is not null) Groups[place] = configure(Groups[place]);
+        configure?.Invoke(Groups[place]);
         return this;
     }
 
@@ -191,14 +191,14 @@ public sealed class PinyonOptions
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
 
     /// <summary>The same, for the node.</summary>
-    internal PinyonNodeOptions ToNodeOptions(IMembership membership, IPeerTransport transport) => _defaults with
+    internal PinyonNodeOptions ToNodeOptions(IMembership membership, IPeerTransport transport) => new()
     {
         Name = Name,
         Membership = membership,
         Transport = transport,
         MemoryBytes = MemoryBytes,
         RequestTimeout = RequestTimeout,
-        HandoffBytesPerSecond = HandoffBytesPerSecond,
+        MigrationBytesPerSecond = MigrationBytesPerSecond,
         Groups = Groups.Count > 0 ? [.. Groups] : _defaults.Groups,
     };
 }

@@ -21,7 +21,11 @@ public static class PinyonStores
     {
         ArgumentNullException.ThrowIfNull(builder);
         var place = new GroupPlace(builder.Key, group);
-        place.AddTo(builder.Services, static options => options with { HotCopies = false, Replicas = 1 });
+        place.AddTo(builder.Services, static options =>
+        {
+            options.EnableNearCache = false;
+            options.ReplicaCount = 1;
+        });
         builder.Services
             .AddKeyedSingleton<IBufferDistributedCache>(builder.Key, (services, _) => place.CacheOf(services))
             .AddKeyedSingleton<IDistributedCache>(
@@ -38,7 +42,7 @@ public static class PinyonStores
     {
         ArgumentNullException.ThrowIfNull(builder);
         var place = new GroupPlace(builder.Key, group);
-        place.AddTo(builder.Services, static options => options);
+        place.AddTo(builder.Services, static _ => { });
         builder.Services
             .AddSingleton<IOutputCacheStore>(services => new OutputCacheStore(place.GroupOf(services)))
             .AddOutputCache();

@@ -20,7 +20,7 @@ public static class PinyonAspire
         ArgumentNullException.ThrowIfNull(project);
         if (project.ApplicationBuilder.ExecutionContext.IsPublishMode) return project;
         string name = ClusterOf(project.ApplicationBuilder, cluster ?? project.Resource.Name);
-        return project.WithEnvironment("Pinyon__JoinLocal", "true").WithEnvironment("Pinyon__Cluster", name);
+        return project.WithEnvironment("Pinyon__JoinLocal", "true").WithEnvironment("Pinyon__ClusterName", name);
     }
 
     /// <summary>Has a project join servers as a member that owns nothing, once they are healthy.</summary>
@@ -35,12 +35,12 @@ public static class PinyonAspire
         if (project.ApplicationBuilder.ExecutionContext.IsPublishMode) return project;
         foreach ((int place, IResourceBuilder<ExecutableResource> server) in servers.Resource.Servers.Index())
         {
-            project.WaitFor(server).WithEnvironment($"Pinyon__Join__{place}", SeedOf(server));
+            project.WaitFor(server).WithEnvironment($"Pinyon__Seeds__{place}", SeedOf(server));
         }
 
         return project
             .WithEnvironment("Pinyon__Weight", "0")
-            .WithEnvironment("Pinyon__Cluster", ClusterOf(project.ApplicationBuilder, servers.Resource.Name));
+            .WithEnvironment("Pinyon__ClusterName", ClusterOf(project.ApplicationBuilder, servers.Resource.Name));
     }
 
     /// <summary>Adds a cluster of <c>pinyon-server</c> processes.</summary>

@@ -30,7 +30,11 @@ public static class PinyonFusionCache
         ArgumentOutOfRangeException.ThrowIfGreaterThan(lockTime, TimeSpan.FromDays(1), nameof(maxLockTime));
 
         var place = new GroupPlace(node, group);
-        place.AddTo(builder.Services, static options => options with { HotCopies = false, Replicas = 1 });
+        place.AddTo(builder.Services, static options =>
+        {
+            options.EnableNearCache = false;
+            options.ReplicaCount = 1;
+        });
 
         // Subscribing needs no network. In the background it would leave a moment in which messages are missed.
         builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;

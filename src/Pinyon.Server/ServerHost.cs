@@ -130,7 +130,7 @@ internal static class ServerHost
     {
         services.AddSingleton(options);
         services.AddSingleton(time);
-        services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTime);
+        services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         services.AddSingleton<ServerGroups>();
         services.AddHostedService<LifeLog>();   // before the node, whose start may take seconds
         services.AddPinyon(options.Describe);

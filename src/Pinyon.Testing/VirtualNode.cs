@@ -74,12 +74,13 @@ public sealed class VirtualNode
         (options.Name, options.Weight) = (Name, 1);
         (options.Membership, options.Transport) = (Members, network.From(Member, Clock));
         options.Members.Clear();
-        options.Join.Clear();
+        options.Seeds.Clear();
         (options.Dns, options.Etcd, options.JoinLocal) = (null, null, false);
-        (options.PeerEndPoint, options.PeerSecretFile, options.PeerCertificate) = (null, null, null);
+        (options.PeerEndpoint, options.PeerSecretFile, options.PeerCertificate) = (null, null, null);
         for (int i = 0; i < options.Groups.Count; i++)
         {
-            options.Groups[i] = options.Groups[i] with { LoadScheduler = new ImmediateScheduler() };
+            options.Groups[i] = options.Groups[i].Clone();   // the test may share one instance between nodes
+            options.Groups[i].LoadScheduler = new ImmediateScheduler();
         }
     }
 }

@@ -30,7 +30,7 @@ public readonly record struct CacheValue(
 
     /// <summary>
     /// Marks the key as hot, so that other nodes may put the entry in their near caches from the first read, provided
-    /// that <see cref="GroupOptions.HotCopies"/> is set. The mark lasts until the key is written without it. Each owner
+    /// that <see cref="GroupOptions.EnableNearCache"/> is set. The mark lasts until the key is written without it. Each owner
     /// remembers the 1,024 most recently marked keys.
     /// </summary>
     public bool IsHot { get; init; }

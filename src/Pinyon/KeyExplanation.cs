@@ -25,7 +25,7 @@ public sealed record KeyExplanation
     public required IReadOnlyList<Member> NextOwners { get; init; }
 
     /// <summary>
-    /// The members that store replicas of the entry: the first <see cref="GroupOptions.Replicas"/> members after the
+    /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> members after the
     /// owner in the slot's preference list.
     /// </summary>
     public required IReadOnlyList<Member> Replicas { get; init; }
@@ -47,7 +47,7 @@ public sealed record KeyExplanation
 
     /// <summary>
     /// Whether other nodes may put the entry in their near caches. A key is hot if its owner sees at least
-    /// <see cref="GroupOptions.HotReadsPerSecond"/> reads per second, or if it was written with
+    /// <see cref="GroupOptions.NearCacheMinReadsPerSecond"/> reads per second, or if it was written with
     /// <see cref="CacheValue.IsHot"/>.
     /// </summary>
     public bool IsHot { get; init; }

@@ -55,6 +55,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     public PinyonNode(PinyonNodeOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
+        options = options.Clone();
         List<string> faults = FaultsOf(options);
         if (faults.Count > 0) throw new ArgumentException(string.Join(' ', faults), nameof(options));
         ThrowIfNotAvailable(options.MemoryBytes);
@@ -65,7 +66,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             NodeMeter meter = _parts.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
             _node = new NodeContext(options.TimeProvider, meter, logger)
             {
-                Handoff = new Pace(options.HandoffBytesPerSecond, options.TimeProvider),
+                Handoff = new Pace(options.MigrationBytesPerSecond, options.TimeProvider),
             };
             var log = new ClusterLog(_node);
             _views = _parts.Add(new ViewPublisher(options, _node, log));
@@ -79,7 +80,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
             ISlotSource[] sources = [.. _owners.Values.Select(owner => owner.Slots)];
             var refill = new ReplicaRefill(_views, sources, _moves, _node);
             Absences = new Absences(_views, sources, EntryTimes.TombstoneLife, _node);
-            _takes = new SlotTakes(_views, refill, Absences, _node, options.WaitsForJoin);
+            _takes = new SlotTakes(_views, refill, Absences, _node, options.WaitForJoin);
             var given = new GivenSlots(_views);
             _gives = new SlotGives(_views, sources, _moves, refill, Absences, _node)
             {

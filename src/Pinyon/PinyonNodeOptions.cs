@@ -9,7 +9,7 @@ using Pinyon.Text;
 namespace Pinyon;
 
 /// <summary>What a node needs to know to take part in a cluster.</summary>
-public sealed record PinyonNodeOptions
+public sealed class PinyonNodeOptions
 {
     /// <summary>The group that a node has by default.</summary>
     public const string DefaultGroup = "default";
@@ -20,59 +20,69 @@ public sealed record PinyonNodeOptions
     private static readonly TimeSpan LongestForReplicas = TimeSpan.FromSeconds(1);
 
     /// <summary>This node's name among the members.</summary>
-    public required string Name { get; init; }
+    public required string Name { get; set; }
 
     /// <summary>Who the members are, this node among them.</summary>
-    public required IMembership Membership { get; init; }
+    public required IMembership Membership { get; set; }
 
     /// <summary>How to reach the others.</summary>
-    public required IPeerTransport Transport { get; init; }
+    public required IPeerTransport Transport { get; set; }
 
     /// <summary>
     /// Bytes for everything that this node keeps: entries, their keys, index and bookkeeping. Default 256 MB. Higher
     /// keeps more entries, at the expense of the rest of the process.
     /// </summary>
-    public long MemoryBytes { get; init; } = 256L << 20;
+    public long MemoryBytes { get; set; } = 256L << 20;
 
     /// <summary>
     /// How long one request may take, including its hop to the owner; at most 49 days, default 3 s. Lower reports
     /// trouble sooner, at the expense of requests that would still have been answered.
     /// </summary>
-    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(3);
+    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(3);
 
     /// <summary>
     /// The groups, with the same names on every member; they share the memory by their
     /// <see cref="GroupOptions.CapacityShare"/>. Default: one of plain keys and values, <c>default</c>.
     /// </summary>
-    public IReadOnlyList<GroupOptions> Groups { get; init; } = [new GroupOptions { Name = DefaultGroup }];
+    public IList<GroupOptions> Groups { get; set; } = [new GroupOptions { Name = DefaultGroup }];
 
     /// <summary>
     /// The node answers for none of its keys before <see cref="PinyonNode.JoinAsync"/>: others may have them. Default
     /// false, for the first nodes of a cluster.
     /// </summary>
-    public bool WaitsForJoin { get; init; }
+    public bool WaitForJoin { get; set; }
 
     /// <summary>
     /// How many bytes of entries a second this node brings to others when members change, 1,024 or more; 0, the
     /// default: no limit. Lower leaves more to clients, at the expense of longer changes. Slots that go to a member
     /// that joins move at 32 MB a second at most for the first minute in any case.
     /// </summary>
-    public long HandoffBytesPerSecond { get; init; }
+    public long MigrationBytesPerSecond { get; set; }
 
     /// <summary>Where time comes from. Default: the system's clocks.</summary>
-    public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
+    public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>Where the node logs what becomes of its members. Default: nowhere.</summary>
-    public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
+    public ILoggerFactory LoggerFactory { get; set; } = NullLoggerFactory.Instance;
 
     /// <summary>Makes the meter <c>Pinyon</c>. Null, the default: the node makes its own.</summary>
-    public IMeterFactory? MeterFactory { get; init; }
+    public IMeterFactory? MeterFactory { get; set; }
 
     /// <summary>
     /// How long a write waits for replicas. With its wait for holders of copies, it is over before its caller's time.
     /// </summary>
     internal TimeSpan ReplicaTimeout =>
         RequestTimeout / 3 < LongestForReplicas ? RequestTimeout / 3 : LongestForReplicas;
+
+    /// <summary>Returns a copy of these options that has its own copy of each group's options.</summary>
+    public PinyonNodeOptions Clone()
+    {
+        var copy = (PinyonNodeOptions)MemberwiseClone();
+
+        // Nulls are preserved so that Validate can report them.
+        copy.Groups = Groups?.Select(group => group?.Clone()!).ToList()!;
+        return copy;
+    }
 
     /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
     /// <returns>An empty list if the options are good.</returns>
@@ -90,8 +100,8 @@ public sealed record PinyonNodeOptions
             nameof(RequestTimeout), $"must be more than zero, and is {words.Time(RequestTimeout)}");
         Check(RequestTimeout <= MaxRequestTimeout, nameof(RequestTimeout), $"must be at most "
             + $"{MaxRequestTimeout.Days} days, the longest that timers take, and is {words.Time(RequestTimeout)}");
-        Check(HandoffBytesPerSecond is 0 or >= 1024, nameof(HandoffBytesPerSecond),
-            $"must be 0 for no limit or at least {words.Size(1024)}, and is {words.Size(HandoffBytesPerSecond)}");
+        Check(MigrationBytesPerSecond is 0 or >= 1024, nameof(MigrationBytesPerSecond),
+            $"must be 0 for no limit or at least {words.Size(1024)}, and is {words.Size(MigrationBytesPerSecond)}");
         Check(Groups is not null, nameof(Groups), "must not be null");
         Check(Groups?.Any(group => group is null) is not true, nameof(Groups), "has a null in it");
         if (Groups?.All(group => group is not null) is true) AddFaultsOfGroups(faults, words);

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Pinyon;
 
 /// <summary>
-/// The replication statistics of one group since this node started. See <see cref="GroupOptions.Replicas"/>.
+/// The replication statistics of one group since this node started. See <see cref="GroupOptions.ReplicaCount"/>.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct ReplicaStatistics

@@ -52,7 +52,7 @@ public sealed class AddPinyonTests
             options.MemoryBytes = 1;
             options.RequestTimeout = TimeSpan.Zero;
             options.MaxInFlightBytes = 1;
-            options.AddGroup("users", group => group with { Replicas = 9 });
+            options.AddGroup("users", group => group.ReplicaCount = 9);
         }));
 
         var fault = await Should.ThrowAsync<OptionsValidationException>(() => host.StartAsync(Token));
@@ -60,7 +60,7 @@ public sealed class AddPinyonTests
         fault.Message.ShouldContain("MemoryBytes");
         fault.Message.ShouldContain("RequestTimeout");
         fault.Message.ShouldContain("MaxInFlightBytes");
-        fault.Message.ShouldContain("Group 'users': Replicas");
+        fault.Message.ShouldContain("Group 'users': ReplicaCount");
         fault.Message.Split(Environment.NewLine).ShouldBe(fault.Failures);
     }
 
@@ -133,52 +133,51 @@ public sealed class AddPinyonTests
             ("Name", "node2"),
             ("Members:node1", "10.0.0.1:7946"),
             ("Members:node2", "10.0.0.2:7946"),
-            ("PeerEndPoint", "0.0.0.0:7946"),
+            ("PeerEndpoint", "0.0.0.0:7946"),
             ("InsecurePeers", "true"),
             ("MemoryBytes", "104857600"),
             ("RequestTimeout", "00:00:05"),
             ("Groups:users:TimeToLive", "00:10:00"),
-            ("Groups:users:HotCopies", "false"),
+            ("Groups:users:EnableNearCache", "false"),
             ("Groups:users:Eviction", "s3-fifo"),
             ("Groups:users:MaxEntries", "7"),
-            ("Groups:docs:Replicas", "1"));
+            ("Groups:docs:ReplicaCount", "1"));
 
         PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
         options.Members.Select(member => member.ToString()).ShouldBe(["node1=10.0.0.1:7946", "node2=10.0.0.2:7946"]);
         (options.MemoryBytes, options.RequestTimeout).ShouldBe((100L << 20, TimeSpan.FromSeconds(5)));
-        options.PeerEndPoint!.ToString().ShouldBe("0.0.0.0:7946");
-        options.Groups.ShouldBe(
-            [
-                new GroupOptions { Name = "docs", Replicas = 1 },
+        options.PeerEndpoint!.ToString().ShouldBe("0.0.0.0:7946");
+        options.Groups.OrderBy(group => group.Name).ToArray().ShouldBeEquivalentTo(
+            (GroupOptions[])[
+                new GroupOptions { Name = "docs", ReplicaCount = 1 },
                 new GroupOptions
                 {
                     Name = "users",
                     TimeToLive = TimeSpan.FromMinutes(10),
-                    HotCopies = false,
+                    EnableNearCache = false,
                     Eviction = EvictionPolicyKind.S3Fifo,
                     MaxEntries = 7,
                 },
-            ],
-            ignoreOrder: true);
+            ]);
     }
 
     [Fact]
     public void Configuration_NodesToJoin_AreReadInPlaceOfMembers()
     {
         PinyonOptions options = Read(
-            ("Join:0", "10.0.0.1:7946"), ("Join:1", "cache.test:1"), ("Advertise", "10.0.0.2:7946"),
+            ("Seeds:0", "10.0.0.1:7946"), ("Seeds:1", "cache.test:1"), ("AdvertisedEndpoint", "10.0.0.2:7946"),
             ("InsecurePeers", "true"));
 
         PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
-        options.Join.ShouldBe([new HostPort("10.0.0.1", 7946), new HostPort("cache.test", 1)]);
-        options.Advertise.ShouldBe(new HostPort("10.0.0.2", 7946));
+        options.Seeds.ShouldBe([new HostPort("10.0.0.1", 7946), new HostPort("cache.test", 1)]);
+        options.AdvertisedEndpoint.ShouldBe(new HostPort("10.0.0.2", 7946));
     }
 
     [Theory]
-    [InlineData("Join:0", "10.0.0.1:1", "Advertise must say at which HOST:PORT the members reach this node")]
-    [InlineData("PeerEndPoint", "0.0.0.0:1", "PeerEndPoint is 0.0.0.0:1, an address that no other member can ")]
-    [InlineData("Join:0", "nowhere", "Pinyon:Join:0: 'nowhere' is not an address of the form HOST:PORT")]
-    [InlineData("Advertise", "nowhere", "Pinyon:Advertise cannot be read as an address like ")]
+    [InlineData("Seeds:0", "10.0.0.1:1", "AdvertisedEndpoint must say at which HOST:PORT the members reach this node")]
+    [InlineData("PeerEndpoint", "0.0.0.0:1", "PeerEndpoint is 0.0.0.0:1, an address that no other member can ")]
+    [InlineData("Seeds:0", "nowhere", "Pinyon:Seeds:0: 'nowhere' is not an address of the form HOST:PORT")]
+    [InlineData("AdvertisedEndpoint", "nowhere", "Pinyon:AdvertisedEndpoint cannot be read as an address like ")]
     public void Configuration_ThatOthersCouldNotReach_IsRefusedWithTheFix(string key, string value, string fault) =>
         PinyonOptionsValidator.FaultsOf(Read((key, value))).ShouldContain(text => text.StartsWith(fault));
 
@@ -187,7 +186,11 @@ public sealed class AddPinyonTests
     {
         Loader loader = (_, _, _) => new(LoadResult.NotFound);
         var options = new PinyonOptions();
-        options.AddGroup("users", group => group with { Loader = loader, TimeToLive = TimeSpan.FromMinutes(1) });
+        options.AddGroup("users", group =>
+        {
+            group.Loader = loader;
+            group.TimeToLive = TimeSpan.FromMinutes(1);
+        });
 
         PinyonSection.Read(Section(("Groups:users:TimeToLive", "00:10:00")), options);
 

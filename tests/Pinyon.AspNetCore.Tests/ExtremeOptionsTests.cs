@@ -87,34 +87,34 @@ public sealed class ExtremeOptionsTests
         .. Of(nameof(PinyonOptions.MemoryBytes), Counts, (options, bytes) => options.MemoryBytes = bytes),
         .. Of(nameof(PinyonOptions.MaxInFlightBytes), Counts, (options, bytes) => options.MaxInFlightBytes = bytes),
         .. Of(nameof(PinyonOptions.RequestTimeout), Times, (options, time) => options.RequestTimeout = time),
-        .. Of(nameof(PinyonOptions.HandoffTime), Times, (options, time) => options.HandoffTime = time),
+        .. Of(nameof(PinyonOptions.MigrationTimeout), Times, (options, time) => options.MigrationTimeout = time),
         .. Of(nameof(PinyonOptions.PeerSecretFile), Texts, (options, file) => options.PeerSecretFile = file),
         .. Of(nameof(PinyonOptions.PeerCertificate), Texts, (options, file) =>
             options.PeerCertificate = new PeerCertificateFiles(file!, file!, file!)),
-        .. Of(nameof(PinyonOptions.PeerEndPoint), [IPAddress.Any, IPAddress.IPv6Any, IPAddress.None],
-            (options, address) => options.PeerEndPoint = new IPEndPoint(address, 0)),
+        .. Of(nameof(PinyonOptions.PeerEndpoint), [IPAddress.Any, IPAddress.IPv6Any, IPAddress.None],
+            (options, address) => options.PeerEndpoint = new IPEndPoint(address, 0)),
         .. Of(nameof(PinyonOptions.Members), [IPAddress.Any, IPAddress.Broadcast], (options, address) =>
             options.Members.Add(new Member(options.Name, $"{address}:1"))),
-        .. OfGroup(nameof(GroupOptions.Name), Texts, (group, text) => group with { Name = text! }),
-        .. OfGroup(nameof(GroupOptions.TimeToLive), Times, (group, time) => group with { TimeToLive = time }),
-        .. OfGroup(nameof(GroupOptions.TimeToIdle), Times, (group, time) => group with { TimeToIdle = time }),
+        .. OfGroup(nameof(GroupOptions.Name), Texts, (group, text) => group.Name = text!),
+        .. OfGroup(nameof(GroupOptions.TimeToLive), Times, (group, time) => group.TimeToLive = time),
+        .. OfGroup(nameof(GroupOptions.TimeToIdle), Times, (group, time) => group.TimeToIdle = time),
         .. OfGroup(nameof(GroupOptions.NotFoundTimeToLive), Times, (group, time) =>
-            group with { NotFoundTimeToLive = time }),
-        .. OfGroup(nameof(GroupOptions.LoadTimeout), Times, (group, time) => group with { LoadTimeout = time }),
-        .. OfGroup(nameof(GroupOptions.RefreshAfter), Times, (group, time) => group with { RefreshAfter = time }),
-        .. OfGroup(nameof(GroupOptions.Grace), Times, (group, time) => group with { Grace = time }),
-        .. OfGroup(nameof(GroupOptions.Jitter), Numbers, (group, number) => group with { Jitter = number }),
+            group.NotFoundTimeToLive = time),
+        .. OfGroup(nameof(GroupOptions.LoadTimeout), Times, (group, time) => group.LoadTimeout = time),
+        .. OfGroup(nameof(GroupOptions.RefreshAfter), Times, (group, time) => group.RefreshAfter = time),
+        .. OfGroup(nameof(GroupOptions.StaleIfError), Times, (group, time) => group.StaleIfError = time),
+        .. OfGroup(nameof(GroupOptions.JitterRatio), Numbers, (group, number) => group.JitterRatio = number),
         .. OfGroup(nameof(GroupOptions.CapacityShare), Numbers, (group, number) =>
-            group with { CapacityShare = number }),
-        .. OfGroup(nameof(GroupOptions.HotReadsPerSecond), Numbers, (group, number) =>
-            group with { HotReadsPerSecond = number }),
-        .. OfGroup(nameof(GroupOptions.MaxEntries), Counts, (group, count) => group with { MaxEntries = (int)count }),
+            group.CapacityShare = number),
+        .. OfGroup(nameof(GroupOptions.NearCacheMinReadsPerSecond), Numbers, (group, number) =>
+            group.NearCacheMinReadsPerSecond = number),
+        .. OfGroup(nameof(GroupOptions.MaxEntries), Counts, (group, count) => group.MaxEntries = (int)count),
         .. OfGroup(nameof(GroupOptions.MidpointOldPercent), Counts, (group, count) =>
-            group with { MidpointOldPercent = (int)count }),
-        .. OfGroup(nameof(GroupOptions.MidpointOldTime), Times, (group, time) => group with { MidpointOldTime = time }),
+            group.MidpointOldPercent = (int)count),
+        .. OfGroup(nameof(GroupOptions.MidpointOldTime), Times, (group, time) => group.MidpointOldTime = time),
         .. OfGroup(nameof(GroupOptions.MaxConcurrentLoads), Counts, (group, count) =>
-            group with { MaxConcurrentLoads = (int)count }),
-        .. OfGroup(nameof(GroupOptions.Replicas), Counts, (group, count) => group with { Replicas = (int)count }),
+            group.MaxConcurrentLoads = (int)count),
+        .. OfGroup(nameof(GroupOptions.ReplicaCount), Counts, (group, count) => group.ReplicaCount = (int)count),
     ];
 
     private static IEnumerable<(string Option, object? Value, Action<PinyonOptions> Set)> Of<T>(
@@ -122,12 +122,16 @@ public sealed class ExtremeOptionsTests
         values.Select(value => (option, (object?)value, (Action<PinyonOptions>)(options => set(options, value))));
 
     private static IEnumerable<(string Option, object? Value, Action<PinyonOptions> Set)> OfGroup<T>(
-        string option, T[] values, Func<GroupOptions, T, GroupOptions> set) =>
+        string option, T[] values, Action<GroupOptions, T> set) =>
         Of($"Group.{option}", values, (options, value) =>
         {
             Loader loader = (_, _, _) => new(LoadResult.Found("nut"u8.ToArray()));
             var loaded = new GroupOptions { Name = "a", Loader = loader };
-            options.Groups.Add(set(loaded, value));
-            options.Groups.Add(set(loaded, value) with { Name = "b", Loader = null });
+            set(loaded, value);
+            GroupOptions plain = loaded.Clone();
+            plain.Name = "b";
+            plain.Loader = null;
+            options.Groups.Add(loaded);
+            options.Groups.Add(plain);
         });
 }

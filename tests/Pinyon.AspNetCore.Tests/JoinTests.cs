@@ -80,14 +80,14 @@ public sealed class JoinTests
     [Theory]
     [InlineData(-1)]
     [InlineData(50)]
-    public async Task HandoffTime_ThatNoTimerTakes_IsRefusedAtTheStart(int days)
+    public async Task MigrationTimeout_ThatNoTimerTakes_IsRefusedAtTheStart(int days)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Services.AddPinyon(options => options.HandoffTime = TimeSpan.FromDays(days));
+        builder.Services.AddPinyon(options => options.MigrationTimeout = TimeSpan.FromDays(days));
         using IHost host = builder.Build();
 
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token)))
-            .Message.ShouldContain("HandoffTime must be");
+            .Message.ShouldContain("MigrationTimeout must be");
     }
 
     private static IHost Build(string name, int port, HostPort[] seeds, bool failsToStart = false)
@@ -97,8 +97,8 @@ public sealed class JoinTests
         {
             options.Name = name;
             options.MemoryBytes = 16 << 20;
-            options.PeerEndPoint = new IPEndPoint(IPAddress.Loopback, port);
-            foreach (HostPort seed in seeds) options.Join.Add(seed);
+            options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, port);
+            foreach (HostPort seed in seeds) options.Seeds.Add(seed);
         });
         if (failsToStart) builder.Services.AddHostedService<FailingStart>();
         return builder.Build();

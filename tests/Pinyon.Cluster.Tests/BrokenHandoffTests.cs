@@ -14,7 +14,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
     private const int EntriesPerRequest = 1_000;
 
     /// <summary>Makes a hand-off last half a minute or more, so that it cannot end before the kill.</summary>
-    private static readonly string[] Slowly = ["--handoff-rate", "16KB"];
+    private static readonly string[] Slowly = ["--migration-rate", "16KB"];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -65,7 +65,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
     public async Task Node_ThatHasTooLittleTimeToHandOver_EndsAndSaysWhatStays()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        await StartAsync(cluster, cluster.Nodes, ["--handoff-time", "200ms", "--drain-time", "1s", .. Slowly]);
+        await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "200ms", "--drain-timeout", "1s", .. Slowly]);
         await FillAsync(cluster);
 
         RunningProcess leaving = cluster.Nodes[1].Process;

@@ -27,7 +27,7 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
     [InlineData("--set handoffSeconds=100", "terminationGracePeriodSeconds: 115")]
-    [InlineData("--set settings.handoff-time=100s || true", "settings.handoff-time is set by the chart")]
+    [InlineData("--set settings.migration-timeout=100s || true", "settings.migration-timeout is set by the chart")]
     public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
     {
         Shell.Needs("helm");

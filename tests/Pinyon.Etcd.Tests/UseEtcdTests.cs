@@ -48,7 +48,7 @@ public sealed class UseEtcdTests
     private static IHost Build(string name, string[] endpoints, params string[] settings)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Configuration.AddCommandLine([$"Pinyon:PeerEndPoint=127.0.0.1:{Ports.Next()}", .. settings]);
+        builder.Configuration.AddCommandLine([$"Pinyon:PeerEndpoint=127.0.0.1:{Ports.Next()}", .. settings]);
         builder.AddPinyon(options => options.Name = name).UseEtcd(endpoints);
         return builder.Build();
     }

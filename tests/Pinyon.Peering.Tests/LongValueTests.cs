@@ -154,7 +154,7 @@ public sealed class LongValueTests : IAsyncDisposable
             Groups =
             [
                 new GroupOptions { Name = PinyonNodeOptions.DefaultGroup },
-                new GroupOptions { Name = Replicated, Replicas = 1 },
+                new GroupOptions { Name = Replicated, ReplicaCount = 1 },
             ],
         });
         _started.Add(node);

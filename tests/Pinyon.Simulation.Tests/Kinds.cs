@@ -182,18 +182,15 @@ internal static class Kinds
 
     private static Scenario Group(Scenario scenario, double hotReads, int replicas) => scenario with
     {
-        Configure = options => options with
-        {
-            Groups =
-            [
-                new GroupOptions
-                {
-                    Name = PinyonNodeOptions.DefaultGroup,
-                    HotReadsPerSecond = hotReads,
-                    Replicas = replicas,
-                },
-            ],
-        },
+        Configure = options => options.Groups =
+        [
+            new GroupOptions
+            {
+                Name = PinyonNodeOptions.DefaultGroup,
+                NearCacheMinReadsPerSecond = hotReads,
+                ReplicaCount = replicas,
+            },
+        ],
     };
 
     private static void AnswersInTime(string key, IReadOnlyList<Operation> operations)

@@ -64,7 +64,7 @@ internal sealed record Scenario(string Name)
     public TimeSpan CopiesOutlive { get; init; }
 
     /// <summary>Changes to the default options of the nodes.</summary>
-    public Func<PinyonNodeOptions, PinyonNodeOptions> Configure { get; init; } = options => options;
+    public Action<PinyonNodeOptions> Configure { get; init; } = _ => { };
 
     /// <summary>Checks the keys in the world after all clients have finished.</summary>
     public Func<World, IReadOnlyList<string>, Task> Settled { get; init; } = (_, _) => Task.CompletedTask;

@@ -16,14 +16,14 @@ internal sealed class SimulatedLoader(
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
-    /// <summary>The group, with this loader.</summary>
-    public GroupOptions AddTo(GroupOptions group) => group with
+    /// <summary>Makes this loader the loader of a group.</summary>
+    public void AddTo(GroupOptions group)
     {
-        Loader = (key, _, _) => LoadAsync(key),
-        BatchLoader = origin.TakesMany ? LoadManyAsync : null,
-        LoadTimeout = Limit,
-        LoadScheduler = new ImmediateScheduler(),
-    };
+        group.Loader = (key, _, _) => LoadAsync(key);
+        group.BatchLoader = origin.TakesMany ? LoadManyAsync : null;
+        group.LoadTimeout = Limit;
+        group.LoadScheduler = new ImmediateScheduler();
+    }
 
     private async ValueTask<IReadOnlyList<LoadResult>> LoadManyAsync(
         IReadOnlyList<CacheKey> keys, LoadContext context, CancellationToken cancellationToken) =>

@@ -7,13 +7,12 @@ public sealed class StaleNodeTests(ITestOutputHelper output)
 {
     private static readonly Scenario Stale = new("stale copies")
     {
-        Configure = options => options.Name == "node2"
-            ? options with
-            {
-                Transport = new StaleTransport(
-                    options.Transport, options.TimeProvider, copiesLive: TimeSpan.FromMilliseconds(50)),
-            }
-            : options,
+        Configure = options =>
+        {
+            if (options.Name != "node2") return;
+            options.Transport = new StaleTransport(
+                options.Transport, options.TimeProvider, copiesLive: TimeSpan.FromMilliseconds(50));
+        },
     };
 
     [Theory]

@@ -199,7 +199,7 @@ internal sealed class World : IAsyncDisposable
                 time,
                 NullLogger.Instance)
             : new MutableMembership(members);
-        PinyonNodeOptions options = Scenario.Configure(new PinyonNodeOptions
+        var options = new PinyonNodeOptions
         {
             Name = member.Name,
             Membership = source,
@@ -207,12 +207,13 @@ internal sealed class World : IAsyncDisposable
             MemoryBytes = 1 << 20,
             TimeProvider = time,
             LoggerFactory = new LossLog(member.Name, process, Events),
-            WaitsForJoin = joins,
-        });
+            WaitForJoin = joins,
+        };
+        Scenario.Configure(options);
         if (Scenario.Origin is { } origin)
         {
             var loader = new SimulatedLoader(member.Name, this, origin, _history, time);
-            options = options with { Groups = [.. options.Groups.Select(loader.AddTo)] };
+            foreach (GroupOptions group in options.Groups) loader.AddTo(group);
         }
 
         var node = new PinyonNode(options);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Membership;
 using Pinyon.Store.Eviction;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests;
@@ -16,29 +17,52 @@ public sealed class GroupOptionsTests
 
     public static TheoryData<GroupOptions, string> Faults => new()
     {
-        { Good with { Name = "" }, "Name must have 1 to 255 characters, and not only spaces." },
-        { Good with { Name = new string('g', 256) }, "Name must have 1 to 255 characters, and not only spaces." },
-        { Good with { Name = "g\ud83d" }, "Name has half of a surrogate pair, U+D83D, at position 1." },
-        { Good with { TimeToLive = TimeSpan.Zero }, "TimeToLive must be more than zero, " },
-        { Good with { Jitter = 0.2 }, "Jitter must be 0 to 0.10, and is 0.2." },
-        { Good with { Jitter = double.NaN }, "Jitter must be 0 to 0.10, and is NaN." },
-        { Good with { TimeToIdle = TimeSpan.Zero }, "TimeToIdle must be more than zero, " },
-        { Good with { NotFoundTimeToLive = -TimeSpan.FromSeconds(1) }, "NotFoundTimeToLive must not be negative, " },
-        { Good with { LoadTimeout = TimeSpan.Zero }, "LoadTimeout must be more than zero and at most a day, " },
-        { Good with { LoadTimeout = TimeSpan.MaxValue }, "LoadTimeout must be more than zero and at most a day, " },
-        { Good with { MaxConcurrentLoads = 0 }, "MaxConcurrentLoads must be 1 to 10000, and is 0." },
-        { Good with { RefreshAfter = TimeSpan.Zero }, "RefreshAfter must be above zero and below TimeToLive, " },
+        { Good.With(group => group.Name = ""), "Name must have 1 to 255 characters, and not only spaces." },
         {
-            Good with { TimeToLive = TimeSpan.FromSeconds(5), RefreshAfter = TimeSpan.FromSeconds(5) },
+            Good.With(group => group.Name = new string('g', 256)),
+            "Name must have 1 to 255 characters, and not only spaces."
+        },
+        { Good.With(group => group.Name = "g\ud83d"), "Name has half of a surrogate pair, U+D83D, at position 1." },
+        { Good.With(group => group.TimeToLive = TimeSpan.Zero), "TimeToLive must be more than zero, " },
+        { Good.With(group => group.JitterRatio = 0.2), "JitterRatio must be 0 to 0.10, and is 0.2." },
+        { Good.With(group => group.JitterRatio = double.NaN), "JitterRatio must be 0 to 0.10, and is NaN." },
+        { Good.With(group => group.TimeToIdle = TimeSpan.Zero), "TimeToIdle must be more than zero, " },
+        {
+            Good.With(group => group.NotFoundTimeToLive = -TimeSpan.FromSeconds(1)),
+            "NotFoundTimeToLive must not be negative, "
+        },
+        {
+            Good.With(group => group.LoadTimeout = TimeSpan.Zero),
+            "LoadTimeout must be more than zero and at most a day, "
+        },
+        {
+            Good.With(group => group.LoadTimeout = TimeSpan.MaxValue),
+            "LoadTimeout must be more than zero and at most a day, "
+        },
+        { Good.With(group => group.MaxConcurrentLoads = 0), "MaxConcurrentLoads must be 1 to 10000, and is 0." },
+        {
+            Good.With(group => group.RefreshAfter = TimeSpan.Zero),
             "RefreshAfter must be above zero and below TimeToLive, "
         },
-        { Good with { Loader = null, RefreshAfter = TimeSpan.FromSeconds(5) }, "RefreshAfter needs a loader." },
-        { Good with { Grace = -TimeSpan.FromSeconds(1) }, "Grace must not be negative, " },
-        { Good with { Replicas = 4 }, "Replicas must be 0 to 3, and is 4." },
-        { Good with { Replicas = -1 }, "Replicas must be 0 to 3, and is -1." },
-        { Good with { CapacityShare = 0 }, "CapacityShare must be more than zero, and is 0." },
-        { Good with { CapacityShare = double.PositiveInfinity }, "CapacityShare must be more than zero, " },
-        { Good with { Eviction = (EvictionPolicyKind)9 }, "Eviction is no policy: 9." },
+        {
+            Good.With(group =>
+            {
+                group.TimeToLive = TimeSpan.FromSeconds(5);
+                group.RefreshAfter = TimeSpan.FromSeconds(5);
+            }),
+            "RefreshAfter must be above zero and below TimeToLive, "
+        },
+        { Good.With(group =>
+        {
+            group.Loader = null;
+            group.RefreshAfter = TimeSpan.FromSeconds(5);
+        }), "RefreshAfter needs a loader." },
+        { Good.With(group => group.StaleIfError = -TimeSpan.FromSeconds(1)), "StaleIfError must not be negative, " },
+        { Good.With(group => group.ReplicaCount = 4), "ReplicaCount must be 0 to 3, and is 4." },
+        { Good.With(group => group.ReplicaCount = -1), "ReplicaCount must be 0 to 3, and is -1." },
+        { Good.With(group => group.CapacityShare = 0), "CapacityShare must be more than zero, and is 0." },
+        { Good.With(group => group.CapacityShare = double.PositiveInfinity), "CapacityShare must be more than zero, " },
+        { Good.With(group => group.Eviction = (EvictionPolicyKind)9), "Eviction is no policy: 9." },
     };
 
     [Theory]
@@ -51,18 +75,18 @@ public sealed class GroupOptionsTests
     {
         Good.Validate().ShouldBeEmpty();
         new GroupOptions { Name = "g" }.Validate().ShouldBeEmpty();
-        (Good with { RefreshAfter = TimeSpan.FromSeconds(5) }).Validate().ShouldBeEmpty();
+        Good.With(group => group.RefreshAfter = TimeSpan.FromSeconds(5)).Validate().ShouldBeEmpty();
     }
 
     [Fact]
     public void NodeOptions_WithFaultyGroups_SaysEverything()
     {
-        PinyonNodeOptions options = Options(16 << 20, Good with { Grace = TimeSpan.MinValue }, Good);
+        PinyonNodeOptions options = Options(16 << 20, Good.With(group => group.StaleIfError = TimeSpan.MinValue), Good);
 
         options.Validate().ShouldBe(
         [
             "Groups names the group 'g' twice.",
-            $"Group 'g': Grace must not be negative, and is {TimeSpan.MinValue}.",
+            $"Group 'g': StaleIfError must not be negative, and is {TimeSpan.MinValue}.",
         ]);
         Options(16 << 20).Validate().ShouldBe(["Groups must have one at least."]);
     }
@@ -70,17 +94,21 @@ public sealed class GroupOptionsTests
     [Fact]
     public void NodeOptions_WithNulls_SaysEverything()
     {
-        PinyonNodeOptions options = Options(16 << 20, Good, null!) with
+        PinyonNodeOptions options = Options(16 << 20, Good, null!).With(node =>
         {
-            Name = null!,
-            TimeProvider = null!,
-            LoggerFactory = null!,
-        };
+            node.Name = null!;
+            node.TimeProvider = null!;
+            node.LoggerFactory = null!;
+        });
 
         options.Validate().Select(fault => fault.Split(' ')[0])
             .ShouldBe(["Name", "TimeProvider", "LoggerFactory", "Groups"]);
-        (options with { Groups = null! }).Validate()[^1].ShouldBe("Groups must not be null.");
-        Should.Throw<ArgumentException>(() => new PinyonNode(options with { Membership = null!, Transport = null! }))
+        options.With(node => node.Groups = null!).Validate()[^1].ShouldBe("Groups must not be null.");
+        Should.Throw<ArgumentException>(() => new PinyonNode(options.With(node =>
+        {
+            node.Membership = null!;
+            node.Transport = null!;
+        })))
             .Message.ShouldContain("Membership must not be null. Transport must not be null.");
     }
 
@@ -99,7 +127,7 @@ public sealed class GroupOptionsTests
     {
         foreach (TimeSpan time in (TimeSpan[])[TimeSpan.FromDays(60), TimeSpan.MaxValue])
         {
-            (Options(16 << 20, Good) with { RequestTimeout = time }).Validate().ShouldBe(
+            Options(16 << 20, Good).With(node => node.RequestTimeout = time).Validate().ShouldBe(
                 [$"RequestTimeout must be at most 49 days, the longest that timers take, and is {time}."]);
         }
     }
@@ -121,8 +149,16 @@ public sealed class GroupOptionsTests
     [Fact]
     public void NodeOptions_WithTooLittleForTheSmallestGroup_SaysHowMuchItTakes()
     {
-        GroupOptions small = Good with { Name = "small", CapacityShare = 1 };
-        GroupOptions large = Good with { Name = "large", CapacityShare = 15 };
+        GroupOptions small = Good.With(group =>
+        {
+            group.Name = "small";
+            group.CapacityShare = 1;
+        });
+        GroupOptions large = Good.With(group =>
+        {
+            group.Name = "large";
+            group.CapacityShare = 15;
+        });
 
         Options(1 << 20, small, large).Validate().ShouldBeEmpty();
         Options((1 << 20) - 1, small, large).Validate()
@@ -132,9 +168,18 @@ public sealed class GroupOptionsTests
     [Fact]
     public async Task Node_WithGroups_SharesItsMemoryAmongThem()
     {
-        GroupOptions entriesOnly = Good with { HotCopies = false };
-        GroupOptions small = entriesOnly with { Name = "small", CapacityShare = 1, Eviction = EvictionPolicyKind.Lru };
-        GroupOptions large = entriesOnly with { Name = "large", CapacityShare = 3 };
+        GroupOptions entriesOnly = Good.With(group => group.EnableNearCache = false);
+        GroupOptions small = entriesOnly.With(group =>
+        {
+            group.Name = "small";
+            group.CapacityShare = 1;
+            group.Eviction = EvictionPolicyKind.Lru;
+        });
+        GroupOptions large = entriesOnly.With(group =>
+        {
+            group.Name = "large";
+            group.CapacityShare = 3;
+        });
         await using var node = new PinyonNode(Options(16 << 20, small, large));
 
         foreach (string name in (string[])["small", "large"])
@@ -149,8 +194,19 @@ public sealed class GroupOptionsTests
         node.Group("large").Statistics.Store.Bytes.ShouldBeInRange(10 << 20, 12 << 20);
     }
 
+    [Fact]
+    public async Task Node_OptionsModifiedAfterItsStart_IsUnaffected()
+    {
+        GroupOptions group = Good.Clone();
+        await using var node = new PinyonNode(Options(16 << 20, group));
+
+        group.Loader = (_, _, _) => new(LoadResult.Found("nut"u8.ToArray()));
+
+        (await node.Group("g").GetAsync("pine", Cancellation)).ShouldBeNull();
+    }
+
     private static void ShouldRefuse(string name) =>
-        (Options(16 << 20, Good) with { Name = name }).Validate().ShouldBe([
+        Options(16 << 20, Good).With(node => node.Name = name).Validate().ShouldBe([
             "Name must have 1 to 255 characters, not only spaces, and no half of a surrogate pair or U+FFFD among "
                 + "them.",
         ]);

@@ -33,7 +33,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             Groups =
             [
                 new GroupOptions { Name = Copied },
-                new GroupOptions { Name = Plain, HotCopies = false },
+                new GroupOptions { Name = Plain, EnableNearCache = false },
                 new GroupOptions { Name = Loaded, Loader = loader },
             ],
         });

@@ -58,7 +58,7 @@ internal static class SecondLevelBench
         builder.AddPinyon().AddDistributedCache().Configure(options =>
         {
             options.Name = $"node{number}";
-            options.AddGroup("distributed", group => group with { HotCopies = false });
+            options.AddGroup("distributed", group => group.EnableNearCache = false);
             for (int i = 0; i < ports.Length; i++) options.Members.Add(new Member($"node{i}", $"127.0.0.1:{ports[i]}"));
         });
         IHost host = builder.Build();

@@ -12,8 +12,8 @@ internal static class OwnAddress
     /// <remarks>With none or several, the result is one that the validator refuses.</remarks>
     public static HostPort Of(PinyonOptions options)
     {
-        if (options.Advertise is { } given) return given;
-        IPAddress? bound = options.PeerEndPoint?.Address;
+        if (options.AdvertisedEndpoint is { } given) return given;
+        IPAddress? bound = options.PeerEndpoint?.Address;
         bool isOpen = bound is null
             ? !options.Contacts.All(MemberAddresses.IsLoopback)
             : MemberAddresses.IsEveryAddress(bound);

@@ -27,7 +27,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         .. options.ToNodeOptions(membership: null!, transport: null!).Validate(options.Words),
         .. OfMembers(options),
         .. OfSources(options),
-        .. options.Etcd?.FindFaults(options.Cluster) ?? [],
+        .. options.Etcd?.FindFaults(options.ClusterName) ?? [],
         .. OfAddress(options),
         .. OfIdentity(options),
         .. OfPort(options),
@@ -68,17 +68,17 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         [
             (nameof(options.Members), options.Members.Count > 0),
             (nameof(options.Membership), options.Membership is not null),
-            (nameof(options.Join), options.Join.Count > 0),
+            (nameof(options.Seeds), options.Seeds.Count > 0),
             (nameof(options.Dns), options.Dns is not null),
             (nameof(options.Etcd), options.UsesEtcd),
             (nameof(options.JoinLocal), options.JoinLocal is true),
         ];
         string[] given = [.. sources.Where(source => source.IsGiven).Select(source => options.Words.Node(source.Name))];
         if (given.Length > 1) yield return $"{string.Join(" and ", given)} each say who the members are; give one.";
-        if (options.JoinLocal is true && (options.PeerEndPoint is not null || options.Advertise is not null))
+        if (options.JoinLocal is true && (options.PeerEndpoint is not null || options.AdvertisedEndpoint is not null))
         {
             yield return $"{nameof(options.JoinLocal)} takes a free port of loopback; leave out "
-                + $"{nameof(options.PeerEndPoint)} and {nameof(options.Advertise)}.";
+                + $"{nameof(options.PeerEndpoint)} and {nameof(options.AdvertisedEndpoint)}.";
         }
     }
 
@@ -87,10 +87,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         if (!options.FindsMembers) yield break;
         HostPort own = OwnAddress.Of(options);
         if (MemberAddresses.FaultOf(own, options.Contacts) is not { } fault) yield break;
-        string advertise = options.Words.Node(nameof(options.Advertise));
-        yield return options.Advertise is not null ? $"{advertise} is {own}, {fault}."
-            : options.PeerEndPoint is not null
-                ? $"{options.Words.Node(nameof(options.PeerEndPoint))} is {own}, {fault} with {advertise}."
+        string advertise = options.Words.Node(nameof(options.AdvertisedEndpoint));
+        yield return options.AdvertisedEndpoint is not null ? $"{advertise} is {own}, {fault}."
+            : options.PeerEndpoint is not null
+                ? $"{options.Words.Node(nameof(options.PeerEndpoint))} is {own}, {fault} with {advertise}."
             : $"{advertise} must say at which HOST:PORT the members reach this node: the machine has several IPv4 "
                 + "addresses, or none.";
     }
@@ -148,10 +148,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         OptionWords words = options.Words;
         string way = $"give all members {words.Node(nameof(options.PeerSecretFile))}, or allow it with "
             + $"{words.Node(nameof(options.InsecurePeers))}";
-        if (options.PeerEndPoint is { } endpoint)
+        if (options.PeerEndpoint is { } endpoint)
         {
             if (IPAddress.IsLoopback(endpoint.Address)) yield break;
-            yield return $"{words.Node(nameof(options.PeerEndPoint))} is {endpoint}, {Open}; {way}.";
+            yield return $"{words.Node(nameof(options.PeerEndpoint))} is {endpoint}, {Open}; {way}.";
         }
         else if (options.HasPeers && OwnOf(options) is { } own && !MemberAddresses.IsLoopback(own.Address))
         {
@@ -191,9 +191,9 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> OfHandoff(PinyonOptions options)
     {
-        if (options.HandoffTime >= TimeSpan.Zero && options.HandoffTime <= TimeSpan.FromDays(1)) yield break;
-        yield return $"{nameof(options.HandoffTime)} must be zero to a day, and is "
-            + $"{options.Words.Time(options.HandoffTime)}.";
+        if (options.MigrationTimeout >= TimeSpan.Zero && options.MigrationTimeout <= TimeSpan.FromDays(1)) yield break;
+        yield return $"{nameof(options.MigrationTimeout)} must be zero to a day, and is "
+            + $"{options.Words.Time(options.MigrationTimeout)}.";
     }
 
     private static bool IsNamed(PinyonOptions options) => Member.IsName(options.Name ?? "");

@@ -28,20 +28,20 @@ internal static class PinyonSection
     {
         var reader = new SectionReader(section, options.SectionFaults);
         options.Name = reader.Text(nameof(options.Name)) ?? options.Name;
-        options.Cluster = reader.Text(nameof(options.Cluster)) ?? options.Cluster;
+        options.ClusterName = reader.Text(nameof(options.ClusterName)) ?? options.ClusterName;
         options.MemoryBytes = reader.Value<long>(nameof(options.MemoryBytes)) ?? options.MemoryBytes;
         options.RequestTimeout = reader.Value<TimeSpan>(nameof(options.RequestTimeout)) ?? options.RequestTimeout;
-        options.HandoffTime = reader.Value<TimeSpan>(nameof(options.HandoffTime)) ?? options.HandoffTime;
-        options.HandoffBytesPerSecond =
-            reader.Value<long>(nameof(options.HandoffBytesPerSecond)) ?? options.HandoffBytesPerSecond;
+        options.MigrationTimeout = reader.Value<TimeSpan>(nameof(options.MigrationTimeout)) ?? options.MigrationTimeout;
+        options.MigrationBytesPerSecond =
+            reader.Value<long>(nameof(options.MigrationBytesPerSecond)) ?? options.MigrationBytesPerSecond;
         options.MaxInFlightBytes = reader.Value<long>(nameof(options.MaxInFlightBytes)) ?? options.MaxInFlightBytes;
-        options.PeerEndPoint = reader.Value<BoundAddress>(nameof(options.PeerEndPoint))?.EndPoint
-            ?? options.PeerEndPoint;
+        options.PeerEndpoint = reader.Value<BoundAddress>(nameof(options.PeerEndpoint))?.EndPoint
+            ?? options.PeerEndpoint;
         options.PeerSecretFile = reader.Text(nameof(options.PeerSecretFile)) ?? options.PeerSecretFile;
         options.PeerCertificate = ReadCertificate(reader) ?? options.PeerCertificate;
         options.InsecurePeers = reader.Value<bool>(nameof(options.InsecurePeers)) ?? options.InsecurePeers;
         options.Weight = reader.Value<int>(nameof(options.Weight)) ?? options.Weight;
-        options.Advertise = reader.Value<Place>(nameof(options.Advertise))?.Address ?? options.Advertise;
+        options.AdvertisedEndpoint = reader.Value<Place>(nameof(options.AdvertisedEndpoint))?.Address ?? options.AdvertisedEndpoint;
         options.Dns = reader.Value<Place>(nameof(options.Dns))?.Address ?? options.Dns;
         options.JoinLocal = reader.Value<bool>(nameof(options.JoinLocal)) ?? options.JoinLocal;
         reader.Section(CachesKey);   // those nodes read it
@@ -83,11 +83,11 @@ internal static class PinyonSection
 
     private static void ReadJoin(SectionReader reader, PinyonOptions options)
     {
-        IReadOnlyList<(string Path, string Text)> seeds = reader.List(nameof(options.Join));
-        if (seeds.Count > 0) options.Join.Clear();
+        IReadOnlyList<(string Path, string Text)> seeds = reader.List(nameof(options.Seeds));
+        if (seeds.Count > 0) options.Seeds.Clear();
         foreach ((string path, string text) in seeds)
         {
-            if (MemberAddresses.Read(text, options.Join.Add) is { } why) options.SectionFaults.Add($"{path}: {why}.");
+            if (MemberAddresses.Read(text, options.Seeds.Add) is { } why) options.SectionFaults.Add($"{path}: {why}.");
         }
     }
 
@@ -126,31 +126,30 @@ internal static class PinyonSection
         }.Or(cache.DefaultEntryOptions ?? new());
     }
 
-    private static GroupOptions ReadGroup(SectionReader reader, GroupOptions group)
+    private static void ReadGroup(SectionReader reader, GroupOptions group)
     {
-        group = group with
+        
         {
-            TimeToLive = reader.Value<TimeSpan>(nameof(group.TimeToLive)) ?? group.TimeToLive,
-            TimeToIdle = reader.Value<TimeSpan>(nameof(group.TimeToIdle)) ?? group.TimeToIdle,
-            Jitter = reader.Value<double>(nameof(group.Jitter)) ?? group.Jitter,
-            NotFoundTimeToLive =
-                reader.Value<TimeSpan>(nameof(group.NotFoundTimeToLive)) ?? group.NotFoundTimeToLive,
-            LoadTimeout = reader.Value<TimeSpan>(nameof(group.LoadTimeout)) ?? group.LoadTimeout,
-            MaxConcurrentLoads = reader.Value<int>(nameof(group.MaxConcurrentLoads)) ?? group.MaxConcurrentLoads,
-            RefreshAfter = reader.Value<TimeSpan>(nameof(group.RefreshAfter)) ?? group.RefreshAfter,
-            Grace = reader.Value<TimeSpan>(nameof(group.Grace)) ?? group.Grace,
-            CapacityShare = reader.Value<double>(nameof(group.CapacityShare)) ?? group.CapacityShare,
-            Replicas = reader.Value<int>(nameof(group.Replicas)) ?? group.Replicas,
-            WaitsForReplicas = reader.Value<bool>(nameof(group.WaitsForReplicas)) ?? group.WaitsForReplicas,
-            HotCopies = reader.Value<bool>(nameof(group.HotCopies)) ?? group.HotCopies,
-            HotReadsPerSecond = reader.Value<double>(nameof(group.HotReadsPerSecond)) ?? group.HotReadsPerSecond,
-            Eviction = reader.Policy(nameof(group.Eviction)) ?? group.Eviction,
-            MaxEntries = reader.Value<int>(nameof(group.MaxEntries)) ?? group.MaxEntries,
-            MidpointOldPercent = reader.Value<int>(nameof(group.MidpointOldPercent)) ?? group.MidpointOldPercent,
-            MidpointOldTime = reader.Value<TimeSpan>(nameof(group.MidpointOldTime)) ?? group.MidpointOldTime,
+            group.TimeToLive = reader.Value<TimeSpan>(nameof(group.TimeToLive)) ?? group.TimeToLive;
+            group.TimeToIdle = reader.Value<TimeSpan>(nameof(group.TimeToIdle)) ?? group.TimeToIdle;
+            group.JitterRatio = reader.Value<double>(nameof(group.JitterRatio)) ?? group.JitterRatio;
+            group.NotFoundTimeToLive =
+                reader.Value<TimeSpan>(nameof(group.NotFoundTimeToLive)) ?? group.NotFoundTimeToLive;
+            group.LoadTimeout = reader.Value<TimeSpan>(nameof(group.LoadTimeout)) ?? group.LoadTimeout;
+            group.MaxConcurrentLoads = reader.Value<int>(nameof(group.MaxConcurrentLoads)) ?? group.MaxConcurrentLoads;
+            group.RefreshAfter = reader.Value<TimeSpan>(nameof(group.RefreshAfter)) ?? group.RefreshAfter;
+            group.StaleIfError = reader.Value<TimeSpan>(nameof(group.StaleIfError)) ?? group.StaleIfError;
+            group.CapacityShare = reader.Value<double>(nameof(group.CapacityShare)) ?? group.CapacityShare;
+            group.ReplicaCount = reader.Value<int>(nameof(group.ReplicaCount)) ?? group.ReplicaCount;
+            group.WaitForReplicas = reader.Value<bool>(nameof(group.WaitForReplicas)) ?? group.WaitForReplicas;
+            group.EnableNearCache = reader.Value<bool>(nameof(group.EnableNearCache)) ?? group.EnableNearCache;
+            group.NearCacheMinReadsPerSecond = reader.Value<double>(nameof(group.NearCacheMinReadsPerSecond)) ?? group.NearCacheMinReadsPerSecond;
+            group.Eviction = reader.Policy(nameof(group.Eviction)) ?? group.Eviction;
+            group.MaxEntries = reader.Value<int>(nameof(group.MaxEntries)) ?? group.MaxEntries;
+            group.MidpointOldPercent = reader.Value<int>(nameof(group.MidpointOldPercent)) ?? group.MidpointOldPercent;
+            group.MidpointOldTime = reader.Value<TimeSpan>(nameof(group.MidpointOldTime)) ?? group.MidpointOldTime;
         };
         reader.RefuseOthers();
-        return group;
     }
 
     /// <summary>A host and a port, <c>cache1.example:7946</c>.</summary>

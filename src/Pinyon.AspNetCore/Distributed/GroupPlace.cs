@@ -12,7 +12,7 @@ internal sealed class GroupPlace(string? node, string group)
     private string OptionsName => node ?? Options.DefaultName;
 
     /// <summary>Adds the group. What the application sets wins over the defaults, whichever call comes first.</summary>
-    public void AddTo(IServiceCollection services, Func<GroupOptions, GroupOptions> defaults)
+    public void AddTo(IServiceCollection services, Action<GroupOptions> defaults)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(group);
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonOptions>>(

@@ -12,7 +12,7 @@ internal static partial class HostLog
 
     [LoggerMessage(2, LogLevel.Warning,
         "{Name} is alone: other instances of this application see neither its entries nor its removals. Say where the "
-        + "members are (Pinyon:Dns, Pinyon:Join, UseCluster), or set Pinyon:JoinLocal to false if there are none. "
+        + "members are (Pinyon:Dns, Pinyon:Seeds, UseCluster), or set Pinyon:JoinLocal to false if there are none. "
         + "builder.AddPinyon() reads these settings; builder.Services.AddPinyon() does not.")]
     public static partial void Alone(ILogger logger, string name);
 

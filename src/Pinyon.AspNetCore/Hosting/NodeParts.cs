@@ -39,13 +39,12 @@ internal static class NodeParts
         IPeerTransport transport = options.Transport
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
-        return new PinyonNode(options.ToNodeOptions(MembershipOf(services, options, key), transport) with
-        {
-            WaitsForJoin = options.HandsOver && HasPort(services, options, key),
-            TimeProvider = services.Time(),
-            LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
-            MeterFactory = services.GetService<IMeterFactory>(),
-        });
+        PinyonNodeOptions node = options.ToNodeOptions(MembershipOf(services, options, key), transport);
+        node.WaitForJoin = options.HandsOver && HasPort(services, options, key);
+        node.TimeProvider = services.Time();
+        node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
+        node.MeterFactory = services.GetService<IMeterFactory>();
+        return new PinyonNode(node);
     }
 
     public static GossipMembership CreateGossip(IServiceProvider services, string? key)
@@ -55,8 +54,8 @@ internal static class NodeParts
             new GossipOptions
             {
                 Self = SelfOf(options),
-                Seeds = [.. options.Join],
-                Cluster = options.Cluster,
+                Seeds = [.. options.Seeds],
+                Cluster = options.ClusterName,
             },
             services.GetRequiredService<ILoggerFactory>());
     }
@@ -69,7 +68,7 @@ internal static class NodeParts
         var loggers = services.GetRequiredService<ILoggerFactory>();
         return options.Dns is { } name
             ? new DnsMembership(SelfOf(options), name, probe, loggers, services.Time())
-            : options.Etcd!.Open(SelfOf(options), options.Cluster, probe, loggers, services.Time());
+            : options.Etcd!.Open(SelfOf(options), options.ClusterName, probe, loggers, services.Time());
     }
 
     public static PeerPort CreatePort(IServiceProvider services, string? key)
@@ -104,11 +103,11 @@ internal static class NodeParts
         options.Members.Count > 0 ? null : services.GetKeyedService<IMembership>(key);
 
     private static bool HasPort(IServiceProvider services, PinyonOptions options, string? key) =>
-        options.PeerEndPoint is not null || options.HasPeers || FoundMembership(services, options, key) is not null;
+        options.PeerEndpoint is not null || options.HasPeers || FoundMembership(services, options, key) is not null;
 
     private static IPEndPoint? EndPointOf(
         IServiceProvider services, PinyonOptions options, string? key, PinyonNode node) =>
-        options.PeerEndPoint
+        options.PeerEndpoint
         ?? (HasPort(services, options, key)
             ? new IPEndPoint(DefaultAddress(options, node.Self.Address.Host), node.Self.Address.Port)
             : null);

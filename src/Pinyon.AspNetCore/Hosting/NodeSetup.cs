@@ -26,8 +26,8 @@ internal sealed class NodeSetup : IDisposable
         bool isUnconfigured = Options.JoinLocal is null && SaysNothingOfMembers(services, key);
         if (Options.JoinLocal is true || (isUnconfigured && IsDeveloped(host)))
         {
-            if (Options.Cluster == new PinyonOptions().Cluster) Options.Cluster = ClusterOf(host, key);
-            _instances = new LocalInstances(LocalInstances.UsualFolder, Options.Cluster, TakeFreePort());
+            if (Options.ClusterName == new PinyonOptions().ClusterName) Options.ClusterName = ClusterOf(host, key);
+            _instances = new LocalInstances(LocalInstances.UsualFolder, Options.ClusterName, TakeFreePort());
             JoinInstances(_instances);
         }
         else if (IsGuestOfThisMachine)
@@ -48,7 +48,7 @@ internal sealed class NodeSetup : IDisposable
     public Socket? Listener { get; private set; }
 
     /// <summary>The usual port and the machine's name may belong to a member of the cluster.</summary>
-    private bool IsGuestOfThisMachine => Options is { Weight: 0, PeerEndPoint: null, Advertise: null }
+    private bool IsGuestOfThisMachine => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
         && Options.Contacts.All(MemberAddresses.IsLoopback);
 
     public void Dispose()
@@ -90,7 +90,8 @@ internal sealed class NodeSetup : IDisposable
     {
         // Only asks whether they are registered: a source of members may need the transport, which needs these options.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
-        return Options is { Members.Count: 0, HasPeers: false, PeerEndPoint: null, Advertise: null, Transport: null }
+        return Options is { Members.Count: 0, HasPeers: false, Transport: null }
+            && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }
             && !known.IsKeyedService(typeof(IMembership), key)
             && !known.IsKeyedService(typeof(IPeerTransport), key);
     }
@@ -107,7 +108,7 @@ internal sealed class NodeSetup : IDisposable
         Listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         Listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         Listener.Listen();
-        Options.PeerEndPoint = (IPEndPoint)Listener.LocalEndPoint!;
+        Options.PeerEndpoint = (IPEndPoint)Listener.LocalEndPoint!;
         bool isUnnamed = Options.Name == Environment.MachineName && Options.PeerCertificate is null;
         if (isUnnamed) Options.Name += $"-{Options.OwnPort}";
         return Options.OwnPort;
@@ -117,8 +118,8 @@ internal sealed class NodeSetup : IDisposable
     {
         try
         {
-            foreach (int port in instances.Enter()) Options.Join.Add(new HostPort($"{IPAddress.Loopback}", port));
-            HostLog.Local(Logger, Options.Name, Options.Cluster, Options.PeerEndPoint!, Options.Join.Count);
+            foreach (int port in instances.Enter()) Options.Seeds.Add(new HostPort($"{IPAddress.Loopback}", port));
+            HostLog.Local(Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {

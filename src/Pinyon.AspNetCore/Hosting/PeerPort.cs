@@ -87,7 +87,7 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
     private async Task LeaveOnceAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(setup.Options.HandoffTime);
+        limit.CancelAfter(setup.Options.MigrationTimeout);
         if (Node is not null)
         {
             await Node.LeaveAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -7,7 +7,7 @@ using static Pinyon.Server.Configuration.Sources.SettingReader;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary><c>--policy</c> and its knobs, for groups that do not set their own; null: not given.</summary>
+/// <summary><c>--eviction</c> and its knobs, for groups that do not set their own; null: not given.</summary>
 internal sealed record DefaultPolicy(EvictionPolicyKind Kind, int? OldPercent, TimeSpan? OldTime)
 {
     private const EvictionPolicyKind Midpoint = EvictionPolicyKind.MidpointLru;
@@ -40,12 +40,11 @@ internal sealed record DefaultPolicy(EvictionPolicyKind Kind, int? OldPercent, T
     public GroupOptions ApplyTo(GroupOptions group, ImmutableArray<GroupSetting> configured)
     {
         GroupSetting? own = configured.FirstOrDefault(setting => setting.Options.Name == group.Name);
-        return group with
-        {
-            Eviction = Choose(nameof(group.Eviction), group.Eviction, Kind),
-            MidpointOldPercent = Choose(nameof(group.MidpointOldPercent), group.MidpointOldPercent, OldPercent),
-            MidpointOldTime = Choose(nameof(group.MidpointOldTime), group.MidpointOldTime, OldTime),
-        };
+        group = group.Clone();
+        group.Eviction = Choose(nameof(group.Eviction), group.Eviction, Kind);
+        group.MidpointOldPercent = Choose(nameof(group.MidpointOldPercent), group.MidpointOldPercent, OldPercent);
+        group.MidpointOldTime = Choose(nameof(group.MidpointOldTime), group.MidpointOldTime, OldTime);
+        return group;
 
         T Choose<T>(string option, T ofGroup, T? ofNode)
             where T : struct => own?.Sets(option) is true ? ofGroup : ofNode ?? ofGroup;

@@ -17,9 +17,9 @@ internal sealed class FlagWords(SettingReader settings, Setting members) : Value
     {
         [nameof(PinyonOptions.Name)] = Settings.Name,
         [nameof(PinyonOptions.Members)] = members,
-        [nameof(PinyonOptions.Join)] = MemberSettings.Join,
-        [nameof(PinyonOptions.Advertise)] = MemberSettings.Advertise,
-        [nameof(PinyonOptions.PeerEndPoint)] = Settings.PeerListen,
+        [nameof(PinyonOptions.Seeds)] = MemberSettings.Join,
+        [nameof(PinyonOptions.AdvertisedEndpoint)] = MemberSettings.Advertise,
+        [nameof(PinyonOptions.PeerEndpoint)] = Settings.PeerListen,
         [nameof(PinyonOptions.PeerSecretFile)] = MemberSettings.PeerSecretFile,
         [nameof(PinyonOptions.PeerCertificate)] = MemberSettings.PeerCert,
         [Certificate + nameof(PeerCertificateFiles.Certificate)] = MemberSettings.PeerCert,

@@ -82,7 +82,7 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
     private string? ReadSecretFile()
     {
         Reading<string> file = settings.Read(MemberSettings.PeerSecretFile);
-        Reading<bool> make = settings.Read(MemberSettings.MakeSecret);
+        Reading<bool> make = settings.Read(MemberSettings.GenerateSecret);
         if (make.Value && !file.IsGood) faults.Add($"{make.Subject} needs {file.Subject} too");
         bool makes = make.Value && !settings.Read(GroupSettings.Check).Value;   // a check changes nothing
         if (makes && file.IsGood && NewSecret.WriteIfMissing(PathOf(file)) is { } problem)

@@ -42,7 +42,7 @@ internal sealed class ServerGroups : IDisposable
         int i = groups.FindIndex(group => group.Name is DemoScores.Group);
         GroupOptions demo = new() { Name = DemoScores.Group, Loader = DemoScores.LoadAsync, CapacityShare = DemoShare };
         if (i < 0) groups.Add(demo);
-        else groups[i] = groups[i] with { Loader = groups[i].Loader ?? demo.Loader };
+        else groups[i].Loader ??= demo.Loader;
     }
 
     private static bool IsThere(List<GroupOptions> groups, string name) =>
@@ -50,17 +50,19 @@ internal sealed class ServerGroups : IDisposable
 
     private GroupOptions Of(GroupSetting setting)
     {
-        GroupOptions options = setting.Options;
+        GroupOptions options = setting.Options.Clone();
         if (setting.Directory is { } directory)
         {
-            return options with { Loader = new FileLoader(directory, setting.MaxLoadBytes).LoadAsync };
+            options.Loader = new FileLoader(directory, setting.MaxLoadBytes).LoadAsync;
+            return options;
         }
 
         if (setting.Sql is { } source)
         {
             SqlLoader database = source.CreateLoader();
             _loaders.Add(database);
-            return options with { Loader = database.LoadAsync };
+            options.Loader = database.LoadAsync;
+            return options;
         }
 
         if (setting.Origin is not { } origin)
@@ -70,6 +72,7 @@ internal sealed class ServerGroups : IDisposable
 
         var loader = new HttpLoader(origin, setting.MaxLoadBytes, options.MaxConcurrentLoads, _time);
         _loaders.Add(loader);
-        return options with { Loader = loader.LoadAsync };
+        options.Loader = loader.LoadAsync;
+        return options;
     }
 }

@@ -94,13 +94,13 @@ internal sealed record ServerOptions
     public required TimeSpan RequestTimeout { get; init; }
 
     /// <summary>How long a stop waits for requests in flight; zero does not wait.</summary>
-    public required TimeSpan DrainTime { get; init; }
+    public required TimeSpan DrainTimeout { get; init; }
 
     /// <summary>How long a stop brings entries to other members at most.</summary>
-    public required TimeSpan HandoffTime { get; init; }
+    public required TimeSpan MigrationTimeout { get; init; }
 
     /// <summary>Bytes a second that are brought to other members at most; 0 = no limit.</summary>
-    public long HandoffRate { get; init; }
+    public long MigrationRate { get; init; }
 
     /// <summary>Whether log lines are JSON objects, not text.</summary>
     public required bool LogsJson { get; init; }
@@ -125,23 +125,23 @@ internal sealed record ServerOptions
     {
         node.Words = Words;
         node.Name = Name;
-        node.PeerEndPoint = Peer.ToEndPoint();
+        node.PeerEndpoint = Peer.ToEndPoint();
         node.PeerSecretFile = PeerSecurity.SecretFile;
         node.PeerCertificate = PeerSecurity.Certificate;
         node.InsecurePeers = PeerSecurity.IsInsecure;
         node.MaxInFlightBytes = MaxInFlightBytes;
-        node.Cluster = Cluster;
+        node.ClusterName = Cluster;
         node.MemoryBytes = MemoryBytes;
         node.RequestTimeout = RequestTimeout;
-        node.HandoffBytesPerSecond = HandoffRate;
+        node.MigrationBytesPerSecond = MigrationRate;
         node.ChecksGroups = false;   // in a rolling update, any node may get a new group first
-        node.HandoffTime = HandoffTime;
+        node.MigrationTimeout = MigrationTimeout;
         if (MembersFile is not null) return;   // a service follows it
         if (Join is { } seeds)
         {
             node.Weight = Members[0].Weight;
-            node.Advertise = GivenAddress;
-            foreach (HostPort seed in seeds) node.Join.Add(seed);
+            node.AdvertisedEndpoint = GivenAddress;
+            foreach (HostPort seed in seeds) node.Seeds.Add(seed);
             return;
         }
 

@@ -80,8 +80,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
-        _replicas = options.Groups.Max(group => group.Replicas);
-        _first = options.WaitsForJoin ? SlotState.Awaited : SlotState.Held;
+        _replicas = options.Groups.Max(group => group.ReplicaCount);
+        _first = options.WaitForJoin ? SlotState.Awaited : SlotState.Held;
         _current = Prepare(snapshot, snapshot.Members[self], before: null);
     }
 

@@ -12,13 +12,13 @@ internal sealed class EntryTimes(GroupOptions options, ulong seed)
     /// <summary>How long it is remembered that an entry was removed, in milliseconds (R8).</summary>
     public const long TombstoneLife = 600_000;
 
-    private readonly Jitter _jitter = new(options.Jitter, seed);
+    private readonly Jitter _jitter = new(options.JitterRatio, seed);
     private readonly long _timeToLive = InMilliseconds(options.TimeToLive);
     private readonly long _timeToIdle = InMilliseconds(options.TimeToIdle);
     private readonly long _refreshAfter = InMilliseconds(options.RefreshAfter);
     private readonly long _notFound = InMilliseconds(options.NotFoundTimeToLive);
 
-    public long Grace { get; } = InMilliseconds(options.Grace);
+    public long Grace { get; } = InMilliseconds(options.StaleIfError);
 
     /// <summary>Rounded up, so that more than nothing stays more than nothing.</summary>
     public static long InMilliseconds(TimeSpan? time) => (long)Math.Ceiling(time?.TotalMilliseconds ?? 0);

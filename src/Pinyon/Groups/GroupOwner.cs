@@ -64,7 +64,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         Name = options.Name;
         (_node, _views) = (node, views);
         _memory = memory;
-        bool hasCopies = options.HotCopies && GroupCopies.IsLargeEnough(memory);
+        bool hasCopies = options.EnableNearCache && GroupCopies.IsLargeEnough(memory);
         long entryBytes = (hasCopies ? GroupCopies.EntryBytes(memory) : memory) - memory / FloorPart;
         _store = GroupStores.Make(options, entryBytes);
         _floors = new EntryFloors(memory / FloorPart);
@@ -72,7 +72,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         _longValues = new LongValues(
             new LongReads(_reader, node.TimeProvider), new LongWrites(_store, node.Time, node.TimeProvider));
         _sweep = new EntrySweep(_store, _reader, _floors, node.Clock, node.Time);
-        _hot = new HotKeys(_store, options.HotReadsPerSecond);
+        _hot = new HotKeys(_store, options.NearCacheMinReadsPerSecond);
         Keys = new KeyScan(_store, _reader, node.Time, isPlain: !options.HasLoader);
         var writer = new EntryWriter(_store, node.Time) { LongestValue = GroupStores.LongestValue(entryBytes) };
         var times = new EntryTimes(options, GroupStores.SeedOf(views.Current.Self.Name, options.Name));
@@ -88,7 +88,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 
         Copies = hasCopies ? new GroupCopies(options.Name, memory, _hot, _floors, views, node) : null;
         Rights = new LoadRights(_reader, options.LoadTimeout, MaxRightsBytes, views, node);
-        Clears = new GroupClears(Name, _floors, flights, Copies, options.Replicas, node) { Rights = Rights };
+        Clears = new GroupClears(Name, _floors, flights, Copies, options.ReplicaCount, node) { Rights = Rights };
         node.Floors.Add(Clears);
         var replicated = new ReplicaEntries(_reader, _longValues.Reads, writer, _floors, node.Clock, node.Time);
         Replicas = new GroupReplicas(options, replicated, views, moves, node, replicaTimeout);

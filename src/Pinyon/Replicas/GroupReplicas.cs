@@ -48,7 +48,7 @@ internal sealed class GroupReplicas(
     public ReplicaCalls Calls { get; } = new(options, entries, views, moves, node, patience);
 
     /// <summary>How many members keep an entry besides its owner, if there are so many.</summary>
-    public int Count => options.Replicas;
+    public int Count => options.ReplicaCount;
 
     /// <summary>Whether a stand-in loads what it lacks.</summary>
     public bool HasLoader => options.HasLoader;
@@ -82,7 +82,7 @@ internal sealed class GroupReplicas(
         List<ReplicaWrite> open = Applied(request, results);
         foreach (ReplicaWrite write in open) BringAlong(write);
         if (Count == 0 && request.Header.StandIn == 0) return;
-        if (!options.WaitsForReplicas) open.RemoveAll(TrySendLater);
+        if (!options.WaitForReplicas) open.RemoveAll(TrySendLater);
         var until = Deadline.After(patience, node.TimeProvider);
         var agreement = Deadline.After(patience < AgreementTime ? patience : AgreementTime, node.TimeProvider);
         while (open.Count > 0)

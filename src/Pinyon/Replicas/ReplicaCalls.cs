@@ -40,7 +40,7 @@ internal sealed class ReplicaCalls(
     public string Group => options.Name;
 
     /// <summary>How many members keep an entry besides its owner.</summary>
-    public int Replicas => options.Replicas;
+    public int Replicas => options.ReplicaCount;
 
     /// <summary>Entries that replicas have taken, once for each replica.</summary>
     public Counter Kept { get; } = new();
@@ -185,7 +185,7 @@ internal sealed class ReplicaCalls(
         int slot = write.Key.Slot;
         if (write.IsForHolder) return true;
         if (moves.NextHolderOf(slot) == replica || (Replicas > 0 && view.States.Spare.Contains(slot))) return true;
-        return (write.IsInstead || view.Keeps(slot, options.Replicas))
+        return (write.IsInstead || view.Keeps(slot, options.ReplicaCount))
             && (view.LinkToOwner(slot) == replica || KeepersOf(view, write).Contains(replica));
     }
 
@@ -260,7 +260,7 @@ internal sealed class ReplicaCalls(
             if (writes[i] is not { IsInstead: true, Key.Slot: var slot }) continue;
             if (!IsMissed(results[i]) && view.LinkToOwner(slot) == owner
                 && results[i] is not { Flags: ReplicaIntake.SlotAwaited }
-                && !view.Keeps(slot, options.Replicas) && !view.IsBroughtBack(slot))
+                && !view.Keeps(slot, options.ReplicaCount) && !view.IsBroughtBack(slot))
             {
                 entries.Forget(writes[i]);
             }

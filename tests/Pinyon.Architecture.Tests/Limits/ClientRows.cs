@@ -144,7 +144,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Loads of a group under way",
-            Bound = "{GroupOptions.MaxConcurrentLoads}, or `max-loads` of the group",
+            Bound = "{GroupOptions.MaxConcurrentLoads}, or `max-concurrent-loads` of the group",
             Time = "{GroupOptions.LoadTimeout}, or `load-timeout` of the group",
             WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
@@ -153,7 +153,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Threads of a group's loader",
-            Bound = "Twice `max-loads` of the group",
+            Bound = "Twice `max-concurrent-loads` of the group",
             Time = "{LoadThreads.LongestIdle} without work",
             WhenFull = "The next load waits for its turn",
             Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
@@ -161,7 +161,7 @@ internal static class ClientRows
         new()
         {
             Resource = "The answer of an origin",
-            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-load` of the group",
+            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-value-size` of the group",
             Time = "As the load",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
@@ -170,7 +170,8 @@ internal static class ClientRows
         new()
         {
             Resource = "Connections of a group to a database host",
-            Bound = "{GroupWords.DefaultSqlLoads}, or `max-loads`; each counts as {SqlSource.FilesPerLoad} open files",
+            Bound = "{GroupWords.DefaultSqlLoads}, or `max-concurrent-loads`; each counts as "
+                + "{SqlSource.FilesPerLoad} open files",
             Time = "{SqlLoader.ConnectSeconds} s to open, about {SqlLoader.IdleSeconds} s without work",
             WhenFull = "The next load waits for its turn",
             Shown = ["groups.*.localLoadErrors"],
@@ -197,7 +198,8 @@ internal static class ClientRows
         new()
         {
             Resource = "The value of a query",
-            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-load`; several times that while it is converted",
+            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-value-size`; several times that while it "
+                + "is converted",
             Time = "As the load",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],

@@ -20,7 +20,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     {
         IServiceCollection services = new ServiceCollection().AddLogging().AddDistributedMemoryCache();
         services.AddPinyon(options => options.MemoryBytes = 16 << 20)
-            .AddGroup("distributed", group => group with { HotCopies = true })
+            .AddGroup("distributed", group => group.EnableNearCache = true)
             .AddDistributedCache();
         services.AddPinyon("other", options => options.MemoryBytes = 16 << 20).AddDistributedCache();
         await using ServiceProvider provider = services.BuildServiceProvider();
@@ -30,8 +30,8 @@ public sealed class DistributedCacheTests : IAsyncLifetime
 
         (await provider.GetRequiredKeyedService<IDistributedCache>("other").GetAsync("key", Token)).ShouldBeNull();
         var options = provider.GetRequiredService<IOptionsMonitor<PinyonOptions>>();
-        options.CurrentValue.Groups.Single().HotCopies.ShouldBeTrue();
-        options.Get("other").Groups.Single().HotCopies.ShouldBeFalse();
+        options.CurrentValue.Groups.Single().EnableNearCache.ShouldBeTrue();
+        options.Get("other").Groups.Single().EnableNearCache.ShouldBeFalse();
     }
 
     [Theory]

@@ -35,7 +35,7 @@ public sealed class DevelopmentTests : IDisposable
     [Fact]
     public async Task Applications_ThatNameOneLocalCluster_FormItInAnyEnvironment()
     {
-        string[] settings = ["Pinyon:JoinLocal=true", $"Pinyon:Cluster={_root.Name}"];
+        string[] settings = ["Pinyon:JoinLocal=true", $"Pinyon:ClusterName={_root.Name}"];
         using Application shop = new(null, settings), blog = new(null, [.. settings, "applicationName=Blog"]);
 
         await Application.ShouldFormAClusterAsync(shop, blog);
@@ -48,7 +48,7 @@ public sealed class DevelopmentTests : IDisposable
     public async Task Group_OnlyInTheConfiguration_IsLoggedIfCodeAddsOthers(bool adds, string group, bool warns)
     {
         using var app = new Application(
-            adds ? pinyon => pinyon.AddHybridCache() : null, $"Pinyon:Groups:{group}:Replicas=1");
+            adds ? pinyon => pinyon.AddHybridCache() : null, $"Pinyon:Groups:{group}:ReplicaCount=1");
 
         await app.StartAsync();
 

@@ -28,7 +28,7 @@ public sealed class UseMembersTests
     public async Task UseGossip_InCodeAndAsOneVariable_FormsACluster()
     {
         using Application a = At(0, pinyon => pinyon.UseGossip(_at));
-        using Application b = At(1, null, $"Pinyon:Join={_at[0]}, {_at[1]}");
+        using Application b = At(1, null, $"Pinyon:Seeds={_at[0]}, {_at[1]}");
 
         await Application.ShouldFormAClusterAsync(a, b);
     }
@@ -65,7 +65,7 @@ public sealed class UseMembersTests
         using var app = new Application(
             pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").UseCluster()
                 .Services.AddPinyon("far", _ => { }).UseDns("shop"),
-            "Pinyon:Dns=shop:1", "Pinyon:Advertise=10.0.0.2:1", "Pinyon:Etcd:Endpoints=http://etcd:2379");
+            "Pinyon:Dns=shop:1", "Pinyon:AdvertisedEndpoint=10.0.0.2:1", "Pinyon:Etcd:Endpoints=http://etcd:2379");
 
         var fault = await Should.ThrowAsync<OptionsValidationException>(app.StartAsync);
 
@@ -76,7 +76,7 @@ public sealed class UseMembersTests
             "UseCluster needs at least one address.",
             "Pinyon:Etcd needs the package Pinyon.Etcd, and a call of UseEtcd().",
             "Weight must be 1 unless members find each other by gossip or etcd: the others would not learn it.",
-            "Join and Dns each say who the members are; give one.",
+            "Seeds and Dns each say who the members are; give one.",
             "Members on other machines need a port of this node, where non-members could read and write all "
                 + "entries; give all members PeerSecretFile, or allow it with InsecurePeers.",
             "Node 'far': UseDns: 'shop' is not an address of the form HOST:PORT.",
@@ -97,5 +97,5 @@ public sealed class UseMembersTests
     }
 
     private Application At(int place, Action<PinyonBuilder>? add, params string[] settings) =>
-        new(add, [$"Pinyon:Name=node{place}", $"Pinyon:PeerEndPoint={_at[place]}", .. settings]);
+        new(add, [$"Pinyon:Name=node{place}", $"Pinyon:PeerEndpoint={_at[place]}", .. settings]);
 }

@@ -68,7 +68,7 @@ public sealed class HybridEventTests
                 trio => trio.GetAsync(trio.A, "value"),
                 options => options.MaximumFactoryTime = Timeout.InfiniteTimeSpan,
                 pinyon => pinyon.Bind(new ConfigurationBuilder()
-                    .AddCommandLine(["Groups:hybrid:MaximumKeyLength=0", "Groups:hybrid:Replicas=9"]).Build())))
+                    .AddCommandLine(["Groups:hybrid:MaximumKeyLength=0", "Groups:hybrid:ReplicaCount=9"]).Build())))
             .Failures.Select(fault => fault.Split(" must")[0].Split(' ')[^1])
             .ShouldBe(["Replicas", "MaximumKeyLength", "MaximumFactoryTime"]);
         Assert.Throws<ArgumentOutOfRangeException>(

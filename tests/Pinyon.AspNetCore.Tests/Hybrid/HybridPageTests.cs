@@ -23,7 +23,7 @@ public sealed class HybridPageTests
                 options.LogLevels[HybridEventKind.FactoryFailed] = LogLevel.Error;
             })
             .AddKeyedHybridCache("pages", options => options.MaximumPayloadBytes = 8 << 20)
-            .AddGroup("hybrid", group => group with { Replicas = 1 });
+            .AddGroup("hybrid", group => group.ReplicaCount = 1);
         builder.AddPinyon().AddTypedGroup<User, UserLoader>("users");
         using IHost host = builder.Build();
         await host.StartAsync();

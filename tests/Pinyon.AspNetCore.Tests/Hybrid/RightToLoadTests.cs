@@ -259,7 +259,7 @@ public sealed class RightToLoadTests
 
             await trio.ShouldAllHaveAsync("kept");
         },
-        more: pinyon => pinyon.AddGroup("hybrid", group => group with { Replicas = 1 }));
+        more: pinyon => pinyon.AddGroup("hybrid", group => group.ReplicaCount = 1));
 
     [Fact]
     public void Instance_ThatOwnsNothingAndIsCutOff_RunsItsFactoriesItself() => Trio.Run(async trio =>

@@ -13,7 +13,11 @@ public sealed class TestingPageTests
         var life = TimeSpan.FromMinutes(5);
         VirtualCluster.Run(
             nodes: 3,
-            pinyon => pinyon.AddGroup("prices", group => group with { Loader = prices.LoadAsync, TimeToLive = life }),
+            pinyon => pinyon.AddGroup("prices", group =>
+            {
+                group.Loader = prices.LoadAsync;
+                group.TimeToLive = life;
+            }),
             async cluster =>
             {
                 foreach (VirtualNode node in cluster.Nodes) await node.Group("prices").GetAsync("pine");

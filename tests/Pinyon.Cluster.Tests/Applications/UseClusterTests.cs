@@ -16,7 +16,10 @@ public sealed class UseClusterTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         string[] flags =
-            ["--join", _cluster.Nodes[0].Peer, "--memory", "64MB", "--groups", "users;hot-reads=0,carts,hybrid"];
+        [
+            "--join", _cluster.Nodes[0].Peer, "--memory", "64MB",
+            "--groups", "users;near-cache-min-reads=0,carts,hybrid",
+        ];
         foreach (ServerNode node in _cluster.Nodes) await node.StartAsync(flags);
         foreach (ServerNode node in _cluster.Nodes) await _cluster.SeesAsync(node, 2);
         await _cluster.SettledAsync();

@@ -17,7 +17,7 @@ public sealed class HealthTests
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode first, ServerNode second) = (cluster.Nodes[0], cluster.Nodes[1]);
-        await first.StartAsync(cluster.Nodes, "--handoff-rate", "1KB", "--handoff-time", "10m");   // takes hours
+        await first.StartAsync(cluster.Nodes, "--migration-rate", "1KB", "--migration-timeout", "10m");   // takes hours
         for (int i = 0; i < 400; i++) await cluster.PostAsync(first, $"{{\"key{i}\": \"{new string('x', 50_000)}\"}}");
 
         await second.StartAsync(cluster.Nodes);

@@ -29,9 +29,9 @@ public sealed class OtlpTests
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode first, ServerNode second) = (cluster.Nodes[0], cluster.Nodes[1]);
         first.Variables = second.Variables = ["OTEL_EXPORTER_OTLP_TIMEOUT=120000", "OTEL_METRIC_EXPORT_INTERVAL=2000"];
-        await first.StartAsync("--otlp", $"http://127.0.0.1:{http}", "--trace-share", "0");
+        await first.StartAsync("--otlp", $"http://127.0.0.1:{http}", "--trace-sample-ratio", "0");
         await second.StartAsync("--join", first.Peer,
-            "--otlp", $"http://127.0.0.1:{grpc}", "--otlp-protocol", "grpc", "--trace-share", "1");
+            "--otlp", $"http://127.0.0.1:{grpc}", "--otlp-protocol", "grpc", "--trace-sample-ratio", "1");
         await cluster.SeesAsync(first, 2);
         await cluster.SettledAsync();
         using var client = new HttpClient { BaseAddress = first.Http };
@@ -61,7 +61,7 @@ public sealed class OtlpTests
     {
         string collector = $"http://127.0.0.1:{Ports.Next()}/";
         await using LocalCluster cluster =
-            await LocalCluster.StartAsync(1, "--otlp", collector, "--trace-share", "1", "--log-format", "json");
+            await LocalCluster.StartAsync(1, "--otlp", collector, "--trace-sample-ratio", "1", "--log-format", "json");
 
         await cluster.ShouldAnswerAsync();
         await StopAsync(cluster.Nodes[0]);

@@ -39,8 +39,8 @@ public sealed class ContainerSettingsTests
 
     [Theory]
     [InlineData("--health --http x", "--http ")]
-    [InlineData("--make-secret", "--make-secret needs --peer-secret-file too.")]
-    [InlineData("--make-secret --peer-secret-file secret", "--make-secret cannot write the secret: ")]
+    [InlineData("--generate-secret", "--generate-secret needs --peer-secret-file too.")]
+    [InlineData("--generate-secret --peer-secret-file secret", "--generate-secret cannot write the secret: ")]
     public void Flags_ThatCannotWork_AreRefused(string flags, string beginning) =>
         new Scene().FaultsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
 
@@ -54,7 +54,7 @@ public sealed class ContainerSettingsTests
 
         string[] read = await Task.WhenAll(Enumerable.Range(0, Members).Select(_ => Task.Factory.StartNew(
             MakeAndRead, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
-        scene.OptionsOf("--make-secret", "--peer-secret-file", "secret");
+        scene.OptionsOf("--generate-secret", "--peer-secret-file", "secret");
 
         read.Distinct().ShouldBe([await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken)]);
         Directory.GetFiles(scene.Directory, "secret*").ShouldBe([path]);

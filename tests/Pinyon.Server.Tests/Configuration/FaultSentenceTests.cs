@@ -67,8 +67,8 @@ public sealed class FaultSentenceTests
     [InlineData("--tokens /dev/zero", "--tokens cannot be used: /dev/zero exceeds 1MB.")]
     [InlineData("--peer-secret-file /dev/zero", "--peer-secret-file names /dev/zero, which exceeds 1MB.")]
     [InlineData(
-        "--drain-time 300000000h",
-        "--drain-time takes a time with its unit, such as 500ms, 3s or 2m, not '300000000h'.")]
+        "--drain-timeout 300000000h",
+        "--drain-timeout takes a time with its unit, such as 500ms, 3s or 2m, not '300000000h'.")]
     public void Read_OneMistakeOnTheCommandLine_IsOneSentence(string line, string sentence)
     {
         using var scene = new Scene();
@@ -84,10 +84,10 @@ public sealed class FaultSentenceTests
     [InlineData(
         "--groups big;share=9999999999999999999999999999999999999999",
         "--memory (half of the memory that is left) must be at least 8388608TB for these groups, and is 2GB.")]
-    [InlineData("--groups a;idle=0s", "--groups (group 'a') idle must be more than zero, and is 0s.")]
+    [InlineData("--groups a;time-to-idle=0s", "--groups (group 'a') time-to-idle must be more than zero, and is 0s.")]
     [InlineData(
-        "--groups a=http://h/{key};ttl=90s;refresh=2m",
-        "--groups (group 'a') refresh must be above zero and below ttl, and is 2m.")]
+        "--groups a=http://h/{key};ttl=90s;refresh-after=2m",
+        "--groups (group 'a') refresh-after must be above zero and below ttl, and is 2m.")]
     [InlineData("--groups a;load-timeout=36h", "--groups (group 'a') load-timeout must be more than zero and at most "
         + "a day, and is 36h.")]
     public void Read_GroupsThatBreakARuleOfTheLibrary_AreOneSentenceAboutFlags(string line, string sentence)
@@ -320,7 +320,7 @@ public sealed class FaultSentenceTests
             "--peer-listen needs a value: --peer-listen [ADDR:]PORT.",
             "The environment variable PINYON__PEERS is not a setting; did you mean PINYON__PEER (--peer)?",
             "--config names none.json, which does not exist.",
-            "The key Drain in appsettings.json is not a setting; did you mean DrainTime (--drain-time)?",
+            "The key Drain in appsettings.json is not a setting; did you mean DrainTimeout (--drain-timeout)?",
             "--static puts 'n1' and 'n2' at one address, a:1.",
             "--memory takes a size such as 64KB, 256MB or 1GB, not '12XB'.",
             "--log-level (environment variable PINYON__LOG_LEVEL) takes one of trace, debug, information, warning, "

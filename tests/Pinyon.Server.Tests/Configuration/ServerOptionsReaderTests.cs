@@ -29,7 +29,7 @@ public sealed class ServerOptionsReaderTests
         options.MaxConnections.ShouldBe(10_000);
         options.MaxBodyBytes.ShouldBe(64 << 20);
         options.RequestTimeout.ShouldBe(TimeSpan.FromSeconds(3));
-        options.DrainTime.ShouldBe(TimeSpan.FromSeconds(5));
+        options.DrainTimeout.ShouldBe(TimeSpan.FromSeconds(5));
         options.LogsJson.ShouldBeFalse();
         options.LogLevel.ShouldBe(LogLevel.Information);
     }
@@ -43,7 +43,7 @@ public sealed class ServerOptionsReaderTests
             "--name", "n2", "--http", "0.0.0.0:9528", "--peer-listen=[::]:7947", "--insecure-peers",
             "--static", "n1=a:1,n2=b:2",
             "--advertise", "b:2", "--memory", "1GB", "--max-connections", "7", "--max-body", "1MB",
-            "--request-timeout", "500ms", "--drain-time", "0s", "--log-format", "JSON", "--log-level", "debug");
+            "--request-timeout", "500ms", "--drain-timeout", "0s", "--log-format", "JSON", "--log-level", "debug");
 
         options.Name.ShouldBe("n2");
         options.Http.ToString().ShouldBe("0.0.0.0:9528");
@@ -54,7 +54,7 @@ public sealed class ServerOptionsReaderTests
         options.MaxConnections.ShouldBe(7);
         options.MaxBodyBytes.ShouldBe(1 << 20);
         options.RequestTimeout.ShouldBe(TimeSpan.FromMilliseconds(500));
-        options.DrainTime.ShouldBe(TimeSpan.Zero);
+        options.DrainTimeout.ShouldBe(TimeSpan.Zero);
         options.LogsJson.ShouldBeTrue();
         options.LogLevel.ShouldBe(LogLevel.Debug);
     }
@@ -156,7 +156,7 @@ public sealed class ServerOptionsReaderTests
             $"--max-connections is {fitting + 1}, but the limit of open files (ulimit -n) is 1024, "
                 + $"which leaves {fitting} for clients.",
         ]);
-        scene.OptionsOf("--groups", "a=file:/tmp;max-loads=50").MaxConnections.ShouldBe(fitting - 50);
+        scene.OptionsOf("--groups", "a=file:/tmp;max-concurrent-loads=50").MaxConnections.ShouldBe(fitting - 50);
     }
 
     [Fact]
@@ -189,7 +189,7 @@ public sealed class ServerOptionsReaderTests
     {
         using Scene scene = new Scene()
             .WithFile("appsettings.json", """{"pinyon": {"memory": "32MB"}}""")
-            .WithFile("cache.json", """{"DrainTime": "1s"}""")
+            .WithFile("cache.json", """{"DrainTimeout": "1s"}""")
             .WithVariable("PINYON__CONFIG", "cache.json")
             .WithVariable("pinyon__maxbody", "2MB")
             .WithVariable("PINYON__LOG_LEVEL", "")
@@ -199,7 +199,7 @@ public sealed class ServerOptionsReaderTests
 
         options.Name.ShouldBe("n1");
         options.MemoryBytes.ShouldBe(32 << 20);
-        options.DrainTime.ShouldBe(TimeSpan.FromSeconds(1));
+        options.DrainTimeout.ShouldBe(TimeSpan.FromSeconds(1));
         options.MaxBodyBytes.ShouldBe(2 << 20);
         options.LogLevel.ShouldBe(LogLevel.Information);
     }

@@ -51,7 +51,7 @@ public sealed class SettingsTests
     [InlineData("--max-body 2GB", "must be from 1KB to 64MB, not 2GB")]
     [InlineData("--max-in-flight 71MB", "must be 72MB or more, not 71MB")]
     [InlineData("--request-timeout 9ms", "must be from 10ms to 30s, not 9ms")]
-    [InlineData("--drain-time 2h", "must be from 0s to 1h, not 2h")]
+    [InlineData("--drain-timeout 2h", "must be from 0s to 1h, not 2h")]
     public void Parse_OutsideTheBounds_IsTold(string given, string problem)
     {
         string[] words = given.Split(' ');
@@ -66,7 +66,7 @@ public sealed class SettingsTests
     [InlineData("--max-body 1KB")]
     [InlineData("--max-body 64MB")]
     [InlineData("--request-timeout 10ms")]
-    [InlineData("--drain-time 0s")]
+    [InlineData("--drain-timeout 0s")]
     [InlineData("--memory 4GB")]
     [InlineData("--memory 4GB --max-in-flight 128MB")]
     [InlineData("--memory 3GB --max-in-flight 1GB")]

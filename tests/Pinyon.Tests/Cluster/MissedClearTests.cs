@@ -2,6 +2,7 @@ using System.Text;
 using Pinyon.Peers.Details;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Replicas;
 
@@ -77,7 +78,7 @@ public sealed class MissedClearTests
     public async Task Entry_WrittenAfterAClearByAMemberWhoseClockIsBehind_StaysWhenConnectionsOpen(bool isTag)
     {
         await using var cluster = new ReplicaCluster(
-            ReplicaCluster.Group with { Replicas = 0 },
+            ReplicaCluster.Group.With(group => group.ReplicaCount = 0),
             ahead: name => name == "c" ? TimeSpan.FromMinutes(5) : TimeSpan.Zero);
         CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First();
         await ClearAsync(cluster, "a", isTag);
@@ -103,7 +104,8 @@ public sealed class MissedClearTests
         (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
     }
 
-    private static ReplicaCluster With(int replicas) => new(ReplicaCluster.Group with { Replicas = replicas });
+    private static ReplicaCluster With(int replicas) =>
+        new(ReplicaCluster.Group.With(group => group.ReplicaCount = replicas));
 
     /// <summary>Clears through one member while another one is cut off, which then can be reached again.</summary>
     private static async Task MissAsync(ReplicaCluster cluster, string missing, string clearing, bool isTag)

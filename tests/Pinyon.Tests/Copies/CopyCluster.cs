@@ -19,7 +19,7 @@ internal sealed class CopyCluster : IAsyncDisposable
 
     public CopyCluster(GroupOptions? group = null)
     {
-        _group = group ?? new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, HotReadsPerSecond = 0 };
+        _group = group ?? new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, NearCacheMinReadsPerSecond = 0 };
         Transport = new InProcessTransport(Time);
         foreach (Member member in Members)
         {

@@ -178,11 +178,11 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await using var cluster = new CopyCluster(new GroupOptions
         {
             Name = PinyonNodeOptions.DefaultGroup,
-            HotReadsPerSecond = 0,
+            NearCacheMinReadsPerSecond = 0,
             Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("one"u8.ToArray())),
             TimeToLive = TimeSpan.FromSeconds(100),
             RefreshAfter = TimeSpan.FromSeconds(3),
-            Jitter = 0,
+            JitterRatio = 0,
         });
         await cluster.On('a').GetAsync(cluster.Key, Cancellation);
         cluster.Advance(1000);

@@ -52,7 +52,7 @@ public sealed class HotCopyUpdateTests : IAsyncDisposable
     public async Task Update_OfAKeyThatWasWrittenAsHot_LeavesItHot()
     {
         await using var cluster = new CopyCluster(
-            new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, HotReadsPerSecond = 1_000_000 });
+            new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, NearCacheMinReadsPerSecond = 1_000_000 });
         await cluster.On('a').SetAsync(cluster.Key, new CacheValue("41"u8.ToArray()) { IsHot = true }, Cancellation);
 
         await cluster.On('b').IncrementAsync(cluster.Key, cancellationToken: Cancellation);

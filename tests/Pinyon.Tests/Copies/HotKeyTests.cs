@@ -67,7 +67,12 @@ public sealed class HotKeyTests : IAsyncDisposable
     public async Task Key_WhileCopiesAreSwitchedOff_IsNotCopied()
     {
         await using var cluster = new CopyCluster(
-            new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, HotReadsPerSecond = 0, HotCopies = false });
+            new GroupOptions
+            {
+                Name = PinyonNodeOptions.DefaultGroup,
+                NearCacheMinReadsPerSecond = 0,
+                EnableNearCache = false,
+            });
         await cluster.SetAsync('a', "v");
         await cluster.GetAsync('b');
 

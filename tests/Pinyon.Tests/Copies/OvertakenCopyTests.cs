@@ -14,7 +14,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
     public OvertakenCopyTests() => _cluster = new CopyCluster(new GroupOptions
     {
         Name = PinyonNodeOptions.DefaultGroup,
-        HotReadsPerSecond = 0,
+        NearCacheMinReadsPerSecond = 0,
         Loader = _loader.LoadAsync,
         Eviction = EvictionPolicyKind.Lru,
     });

@@ -25,8 +25,8 @@ public sealed class LongEntryTests : IAsyncDisposable
             Loader = _loader.LoadAsync,
             TimeToLive = TimeSpan.FromSeconds(100),
             RefreshAfter = TimeSpan.FromSeconds(50),
-            Grace = TimeSpan.FromSeconds(30),
-            Jitter = 0,
+            StaleIfError = TimeSpan.FromSeconds(30),
+            JitterRatio = 0,
         });
         _keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(2)];
     }

@@ -86,7 +86,7 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task ScanAndCount_WithReplicas_MeetEachKeyOnce()
     {
         await _cluster.DisposeAsync();
-        _cluster = TestCluster.With(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, Replicas = 2 });
+        _cluster = TestCluster.With(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 2 });
         string[] keys = await FillAsync(100);
 
         (await On("b").CountAsync(Cancellation)).ShouldBe(100);

@@ -28,7 +28,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public long TransportBudgetBytes { get; init; }
 
     /// <summary>The group of nodes started from now on, instead of the default group.</summary>
-    public IReadOnlyList<GroupOptions>? Groups { get; init; }
+    public IList<GroupOptions>? Groups { get; init; }
 
     /// <summary>The limit of requests to the nodes that are started from now on.</summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(3);

@@ -2,6 +2,7 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Peers;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Handoff;
@@ -372,9 +373,9 @@ public sealed class ChangeDuringLossTests
             (await cluster.GetAsync('b', key)).ShouldBeNull();
         });
 
-    private static GroupOptions Loading(int replicas) => ChangingCluster.Group(replicas) with
+    private static GroupOptions Loading(int replicas) => ChangingCluster.Group(replicas).With(group =>
     {
-        Loader = new ScriptedLoader().LoadAsync,
-        LoadScheduler = new ImmediateScheduler(),
-    };
+        group.Loader = new ScriptedLoader().LoadAsync;
+        group.LoadScheduler = new ImmediateScheduler();
+    });
 }

@@ -41,7 +41,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public RecordedLog Log { get; } = new();
 
     /// <summary>Of the nodes that start from now on.</summary>
-    public long HandoffBytesPerSecond { get; set; }
+    public long MigrationBytesPerSecond { get; set; }
 
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
@@ -65,8 +65,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public static GroupOptions Group(int replicas = 0, double? hotReads = null) => new()
     {
         Name = PinyonNodeOptions.DefaultGroup,
-        Replicas = replicas,
-        HotReadsPerSecond = hotReads ?? 1000,
+        ReplicaCount = replicas,
+        NearCacheMinReadsPerSecond = hotReads ?? 1000,
     };
 
     /// <summary>A key that has these owners in clusters of these members.</summary>
@@ -113,8 +113,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
             TimeProvider = time,
             LoggerFactory = Log,
             Groups = [_group],
-            WaitsForJoin = joins,
-            HandoffBytesPerSecond = HandoffBytesPerSecond,
+            WaitForJoin = joins,
+            MigrationBytesPerSecond = MigrationBytesPerSecond,
         });
         _lists[name] = list;
         _nodes[name] = node;

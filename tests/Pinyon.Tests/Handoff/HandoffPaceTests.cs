@@ -1,6 +1,7 @@
 using Pinyon.Handoff;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Handoff;
 
@@ -11,11 +12,14 @@ public sealed class HandoffPaceTests
 
     private static readonly string Value = new('x', 1_000);
 
+    private static GroupOptions WithoutWaitForReplicas =>
+        ChangingCluster.Group(replicas: 1).With(group => group.WaitForReplicas = false);
+
     [Fact]
     public void Leave_WithARate_TakesItsTimeAndShowsItsProgress() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
-            cluster.HandoffBytesPerSecond = 200_000;
+            cluster.MigrationBytesPerSecond = 200_000;
             cluster.Start("c", "abc");
             await cluster.ChangeAsync("abc");
             await cluster.PassAsync(5_000);
@@ -185,7 +189,7 @@ public sealed class HandoffPaceTests
 
     [Fact]
     public void Write_ThatItsOwnerAcknowledgesAlone_DoesNotWaitForReplicasDuringAJoin() =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1) with { WaitsForReplicas = false }, async cluster =>
+        ChangingCluster.Run("ab", WithoutWaitForReplicas, async cluster =>
         {
             await BeginJoinAsync(cluster);
             await cluster.PassAsync(200);

@@ -1,4 +1,5 @@
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Handoff;
@@ -92,5 +93,9 @@ public sealed class LoadsDuringLossTests
     }
 
     private static GroupOptions GroupOf(Loader loader) =>
-        ChangingCluster.Group() with { Loader = loader, LoadScheduler = new ImmediateScheduler() };
+        ChangingCluster.Group().With(group =>
+        {
+            group.Loader = loader;
+            group.LoadScheduler = new ImmediateScheduler();
+        });
 }

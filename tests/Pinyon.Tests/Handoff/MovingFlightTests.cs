@@ -1,5 +1,6 @@
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Handoff;
@@ -79,7 +80,11 @@ public sealed class MovingFlightTests
 
     private void Run(string names, Func<ChangingCluster, Task> test) => ChangingCluster.Run(
         names,
-        ChangingCluster.Group() with { Loader = _loader.LoadAsync, LoadScheduler = new ImmediateScheduler() },
+        ChangingCluster.Group().With(group =>
+        {
+            group.Loader = _loader.LoadAsync;
+            group.LoadScheduler = new ImmediateScheduler();
+        }),
         test);
 
     private async Task CalledAsync(ChangingCluster cluster, int times)

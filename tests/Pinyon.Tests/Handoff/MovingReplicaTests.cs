@@ -1,6 +1,7 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 
 namespace Pinyon.Tests.Handoff;
@@ -94,11 +95,11 @@ public sealed class MovingReplicaTests
 
                 (await cluster.GetAsync('c', Key)).ShouldBe("loaded");
             },
-            Kept with
+            Kept.With(group =>
             {
-                Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("loaded"u8.ToArray())),
-                LoadScheduler = new ImmediateScheduler(),
-            });
+                group.Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("loaded"u8.ToArray()));
+                group.LoadScheduler = new ImmediateScheduler();
+            }));
 
     [Fact]
     public void Replica_OfANextOwnerThatLearnsWhatItMissed_LearnsItFromThatOwner() => RunWithAMissedWrite(

@@ -1,5 +1,6 @@
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Handoff;
 
@@ -90,11 +91,11 @@ public sealed class OverflowTests
     public void Load_OfAStandInBeyondItsBacklog_DoesNotRemoveTheOwnersWrite()
     {
         var brief = TimeSpan.FromSeconds(30);
-        GroupOptions group = ChangingCluster.Group() with
+        GroupOptions group = ChangingCluster.Group().With(group =>
         {
-            Loader = (_, _, _) => new(LoadResult.Found("loaded"u8.ToArray()) with { TimeToLive = brief }),
-            LoadScheduler = new ImmediateScheduler(),
-        };
+            group.Loader = (_, _, _) => new(LoadResult.Found("loaded"u8.ToArray()) with { TimeToLive = brief });
+            group.LoadScheduler = new ImmediateScheduler();
+        });
         RunCut(group: group, test: async (cluster, key) =>
         {
             await OverflowBacklogAsync(cluster, key);

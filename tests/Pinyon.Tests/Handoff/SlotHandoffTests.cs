@@ -39,7 +39,7 @@ public sealed class SlotHandoffTests
             Transport = cluster.Transport.From(b, cluster.Time),
             MemoryBytes = 16 << 20,
             TimeProvider = cluster.Time,
-            WaitsForJoin = true,
+            WaitForJoin = true,
         });
 
         list.Set([a, b]);   // and now its source may find out that the name is taken

@@ -1,5 +1,6 @@
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Handoff;
 using Pinyon.Tests.Loading;
 
@@ -10,11 +11,11 @@ public sealed class MovingSlotsTests
 {
     private readonly ScriptedLoader _loader = new();
 
-    private GroupOptions Loading => ChangingCluster.Group() with
+    private GroupOptions Loading => ChangingCluster.Group().With(group =>
     {
-        Loader = _loader.LoadAsync,
-        LoadScheduler = new ImmediateScheduler(),
-    };
+        group.Loader = _loader.LoadAsync;
+        group.LoadScheduler = new ImmediateScheduler();
+    });
 
     [Fact]
     public void SecondJoin_BeforeTheFirstHandoffHasEnded_LosesNothing() =>

@@ -14,7 +14,7 @@ public sealed class KeptLoadTests : IAsyncDisposable
         Loader = _loader.LoadAsync,
         TimeToLive = TimeSpan.FromSeconds(100),
         NotFoundTimeToLive = TimeSpan.FromSeconds(4),
-        Jitter = 0,
+        JitterRatio = 0,
     });
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

@@ -16,8 +16,8 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         TimeToLive = TimeSpan.FromSeconds(100),
         RefreshAfter = TimeSpan.FromSeconds(50),
         NotFoundTimeToLive = TimeSpan.FromSeconds(100),
-        Grace = TimeSpan.FromSeconds(30),
-        Jitter = 0,
+        StaleIfError = TimeSpan.FromSeconds(30),
+        JitterRatio = 0,
     });
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

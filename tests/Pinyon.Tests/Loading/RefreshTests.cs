@@ -14,8 +14,8 @@ public sealed class RefreshTests : IAsyncDisposable
         Loader = _loader.LoadAsync,
         TimeToLive = TimeSpan.FromSeconds(100),
         RefreshAfter = TimeSpan.FromSeconds(50),
-        Grace = TimeSpan.FromSeconds(30),
-        Jitter = 0,
+        StaleIfError = TimeSpan.FromSeconds(30),
+        JitterRatio = 0,
     });
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

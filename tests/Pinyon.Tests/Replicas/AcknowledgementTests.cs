@@ -1,3 +1,4 @@
+using Pinyon.TestKit;
 using Pinyon.Tests.Handoff;
 
 namespace Pinyon.Tests.Replicas;
@@ -5,13 +6,14 @@ namespace Pinyon.Tests.Replicas;
 /// <summary>A write is acknowledged by all that keep it, or by its owner alone (R9).</summary>
 public sealed class AcknowledgementTests
 {
-    private static readonly GroupOptions ByOwner = ChangingCluster.Group(replicas: 1) with { WaitsForReplicas = false };
+    private static readonly GroupOptions ByOwner =
+        ChangingCluster.Group(replicas: 1).With(group => group.WaitForReplicas = false);
 
     [Theory]
     [InlineData(true, 200)]
     [InlineData(false, 0)]
     public void Set_WithAReplicaFarAway_WaitsForItOrNotAndReachesIt(bool waits, int milliseconds) =>
-        ChangingCluster.Run("ab", ByOwner with { WaitsForReplicas = waits }, async cluster =>
+        ChangingCluster.Run("ab", ByOwner.With(group => group.WaitForReplicas = waits), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(100);

@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Handoff;
 using Pinyon.Tests.Loading;
@@ -14,15 +15,15 @@ public sealed class LostOwnerTests : IAsyncDisposable
     private static readonly TimeSpan Returned = TimeSpan.FromSeconds(3);
 
     private readonly ScriptedLoader _loader = new();
-    private readonly ReplicaCluster _cluster = new(ReplicaCluster.Group with { Replicas = 0 });
+    private readonly ReplicaCluster _cluster = new(ReplicaCluster.Group.With(group => group.ReplicaCount = 0));
     private readonly ReplicaCluster _loading;
 
-    public LostOwnerTests() => _loading = new ReplicaCluster(ReplicaCluster.Group with
+    public LostOwnerTests() => _loading = new ReplicaCluster(ReplicaCluster.Group.With(group =>
     {
-        Replicas = 0,
-        Loader = _loader.LoadAsync,
-        LoadScheduler = new ImmediateScheduler(),
-    });
+        group.ReplicaCount = 0;
+        group.Loader = _loader.LoadAsync;
+        group.LoadScheduler = new ImmediateScheduler();
+    }));
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 

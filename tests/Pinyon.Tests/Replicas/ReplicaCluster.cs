@@ -12,7 +12,7 @@ namespace Pinyon.Tests.Replicas;
 /// <summary>Nodes a, b and c, in virtual time, with one replica by default.</summary>
 internal sealed class ReplicaCluster : IAsyncDisposable
 {
-    public static readonly GroupOptions Group = new() { Name = PinyonNodeOptions.DefaultGroup, Replicas = 1 };
+    public static readonly GroupOptions Group = new() { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1 };
 
     private static readonly Member[] Members = [.. "abc".Select(name => TestCluster.MemberNamed($"{name}"))];
 

@@ -1,6 +1,7 @@
 using Pinyon.Entries;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Replicas;
@@ -12,7 +13,11 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     private readonly ReplicaCluster _cluster;
 
     public ReplicaLoadTests() => _cluster = new ReplicaCluster(
-        ReplicaCluster.Group with { Loader = _loader.LoadAsync, BatchLoader = LoadManyAsync });
+        ReplicaCluster.Group.With(group =>
+        {
+            group.Loader = _loader.LoadAsync;
+            group.BatchLoader = LoadManyAsync;
+        }));
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -126,7 +131,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         // The replica loads, as a stand-in; what it reads at the origin may be older than what is written meanwhile,
         // though its clock, and so the load's version, is ahead.
         await using var cluster = new ReplicaCluster(
-            ReplicaCluster.Group with { Loader = _loader.LoadAsync },
+            ReplicaCluster.Group.With(group => group.Loader = _loader.LoadAsync),
             ahead: name => name == _cluster.Replica ? TimeSpan.FromSeconds(30) : default);
         _loader.Hold();
         Task<PeerReply> load = AskAsync(cluster.Replica, PeerOperation.Load, cluster);
@@ -158,14 +163,14 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [InlineData(200, false, false)]
     public async Task Load_WithRefreshingAndGrace_AgesAtTheReplicaAsAtTheOwner(int seconds, bool serves, bool graces)
     {
-        await using var cluster = new ReplicaCluster(ReplicaCluster.Group with
+        await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group =>
         {
-            Loader = _loader.LoadAsync,
-            TimeToLive = TimeSpan.FromSeconds(60),
-            RefreshAfter = TimeSpan.FromSeconds(20),
-            Grace = TimeSpan.FromSeconds(60),
-            Jitter = 0,
-        });
+            group.Loader = _loader.LoadAsync;
+            group.TimeToLive = TimeSpan.FromSeconds(60);
+            group.RefreshAfter = TimeSpan.FromSeconds(20);
+            group.StaleIfError = TimeSpan.FromSeconds(60);
+            group.JitterRatio = 0;
+        }));
         await GetAndSendAsync(cluster);
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Failed("down"));
         cluster.Time.Advance(TimeSpan.FromSeconds(seconds));

@@ -1,6 +1,7 @@
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Versions;
 
 namespace Pinyon.Tests.Replicas;
@@ -35,7 +36,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     public async Task Set_WithTheGroupsJitter_EndsAtTheSameTimeEverywhere()
     {
         await using var cluster = new ReplicaCluster(
-            ReplicaCluster.Group with { TimeToLive = TimeSpan.FromMinutes(10) });
+            ReplicaCluster.Group.With(group => group.TimeToLive = TimeSpan.FromMinutes(10)));
 
         await cluster.SetAsync(cluster.Other, "nut");
 
@@ -202,7 +203,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [InlineData(3, 2)]
     public async Task Set_WithMoreReplicas_IsKeptByAsManyAsThereAre(int replicas, int kept)
     {
-        await using var cluster = new ReplicaCluster(ReplicaCluster.Group with { Replicas = replicas });
+        await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = replicas));
 
         await cluster.SetAsync("a", "nut");
 
@@ -217,7 +218,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [Fact]
     public async Task Set_WithoutReplicas_GoesToTheOwnerAlone()
     {
-        await using var cluster = new ReplicaCluster(ReplicaCluster.Group with { Replicas = 0 });
+        await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = 0));
 
         await cluster.SetAsync("a", "nut");
 

@@ -1,6 +1,7 @@
 using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
 
@@ -13,7 +14,8 @@ public sealed class StandInTests : IAsyncDisposable
     private readonly ReplicaCluster _cluster;
     private readonly ReplicaCluster _plain = new();
 
-    public StandInTests() => _cluster = new ReplicaCluster(ReplicaCluster.Group with { Loader = _loader.LoadAsync });
+    public StandInTests() =>
+        _cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.Loader = _loader.LoadAsync));
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -101,7 +103,7 @@ public sealed class StandInTests : IAsyncDisposable
     [Fact]
     public async Task Get_WithTwoReplicasOfWhichTheFirstIsGoneToo_IsAnsweredByTheSecond()
     {
-        await using var cluster = new ReplicaCluster(ReplicaCluster.Group with { Replicas = 2 });
+        await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = 2));
         await cluster.SetAsync("a", "nut");
         cluster.Set(cluster.Owner, InProcessLink.Refused);
         cluster.Set(cluster.Replica, InProcessLink.Refused);
@@ -184,7 +186,8 @@ public sealed class StandInTests : IAsyncDisposable
     [Fact]
     public async Task Get_AnsweredByAStandIn_GrantsNoCopies()
     {
-        await using var cluster = new ReplicaCluster(ReplicaCluster.Group with { HotReadsPerSecond = 0 });
+        await using var cluster =
+            new ReplicaCluster(ReplicaCluster.Group.With(group => group.NearCacheMinReadsPerSecond = 0));
         await cluster.SetAsync("a", "nut");
         cluster.Set(cluster.Owner, InProcessLink.Refused);
 

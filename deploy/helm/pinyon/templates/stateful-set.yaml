@@ -44,14 +44,14 @@ spec:
             - {name: PINYON__JOIN, value: "{{ .Release.Name }}-members:7946"}
             - {name: PINYON__CLUSTER, value: {{ .Release.Name | quote }}}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
-            - {name: PINYON__HANDOFF_TIME, value: {{ .Values.handoffSeconds }}s}
-            - {name: PINYON__DRAIN_TIME, value: {{ .Values.drainSeconds }}s}
+            - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.handoffSeconds }}s}
+            - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
             {{- $own := list "name" "http" "peer-listen" "join" "cluster" "peer-secret-file" }}
             {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
             {{- fail "settings.groups would replace the groups of settings.config; set it to an empty text" }}
             {{- end }}
             {{- range $flag, $value := .Values.settings }}
-            {{- if has $flag (concat $own (list "handoff-time" "drain-time")) }}
+            {{- if has $flag (concat $own (list "migration-timeout" "drain-timeout")) }}
             {{- fail (printf "settings.%s is set by the chart; see values.yaml" $flag) }}
             {{- end }}
             {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}

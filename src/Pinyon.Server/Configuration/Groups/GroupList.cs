@@ -8,7 +8,7 @@ namespace Pinyon.Server.Configuration.Groups;
 /// <summary>The value of <c>--groups</c>: groups separated by commas, or a JSON object.</summary>
 internal static partial class GroupList
 {
-    //     users=https://origin.example/users/{key};ttl=60s , docs=file:/srv/docs , sessions;idle=30m
+    //     users=https://origin.example/users/{key};ttl=60s , docs=file:/srv/docs , sessions;time-to-idle=30m
     //     name  the word "from"                    other GroupWords
     //
     //     {"users": {"From": "https://origin.example/users/{key}", "Ttl": "60s"}, "sessions": {"Idle": "30m"}}
@@ -78,7 +78,7 @@ internal static partial class GroupList
         foreach ((string key, string? text) in words) group = Take(group, key, text, problems);
         if (group.Database is not null && !group.Sets(nameof(GroupOptions.MaxConcurrentLoads)))
         {
-            group = group with { Options = group.Options with { MaxConcurrentLoads = GroupWords.DefaultSqlLoads } };
+            group.Options.MaxConcurrentLoads = GroupWords.DefaultSqlLoads;
         }
 
         problems.AddRange(GroupOrigin.ProblemsOf(group));
@@ -102,9 +102,12 @@ internal static partial class GroupList
     }
 
     // Some options are valid only with a loader. The real one is made when the node is built; any will do here.
-    private static GroupOptions WithLoader(GroupSetting group) => group.Sets(nameof(GroupOptions.Loader))
-        ? group.Options with { Loader = (_, _, _) => ValueTask.FromResult(LoadResult.NotFound) }
-        : group.Options;
+    private static GroupOptions WithLoader(GroupSetting group)
+    {
+        GroupOptions options = group.Options.Clone();
+        if (group.Sets(nameof(GroupOptions.Loader))) options.Loader = (_, _, _) => new(LoadResult.NotFound);
+        return options;
+    }
 
     private static Parsed<GroupSetting> Bad(string problem) => Parsed<GroupSetting>.Bad(problem);
 

@@ -9,7 +9,7 @@ namespace Pinyon.Server.Configuration.Groups;
 /// <remarks>Their table in docs/operations/configuration.md is generated from it.</remarks>
 internal static class GroupWords
 {
-    /// <summary>The longest value to load unless <c>max-load</c> says otherwise.</summary>
+    /// <summary>The longest value to load unless <c>max-value-size</c> says otherwise.</summary>
     public const long DefaultMaxLoadBytes = 16 << 20;
 
     /// <summary>Loads at a time from a database: PostgreSQL takes 100 connections from all clients together.</summary>
@@ -41,11 +41,11 @@ internal static class GroupWords
                 (group, key) => group with { CheckKey = key })),
         new("load-timeout", nameof(GroupOptions.LoadTimeout), "10s",
             "How long a load may take. It is cancelled earlier if no caller waits any more.",
-            Option(Duration, (group, time) => group with { LoadTimeout = time })),
-        new("max-loads", nameof(GroupOptions.MaxConcurrentLoads), "256",
+            Option(Duration, (group, time) => group.LoadTimeout = time)),
+        new("max-concurrent-loads", nameof(GroupOptions.MaxConcurrentLoads), "256",
             $"Loads at a time on each node, and so connections, 1 to 10000; {DefaultSqlLoads} for a database.",
-            Option(WholeNumber, (group, count) => group with { MaxConcurrentLoads = count })),
-        new("max-load", nameof(GroupSetting.MaxLoadBytes), "16MB",
+            Option(WholeNumber, (group, count) => group.MaxConcurrentLoads = count)),
+        new("max-value-size", nameof(GroupSetting.MaxLoadBytes), "16MB",
             "The largest value to load, up to 64MB.",
             Sets(LoadSize, (group, bytes) => group with { MaxLoadBytes = bytes })),
     ];
@@ -54,53 +54,53 @@ internal static class GroupWords
     [
         new("ttl", nameof(GroupOptions.TimeToLive), null,
             "How long an entry lives, unless its writer or its origin says otherwise.",
-            Option(Duration, (group, time) => group with { TimeToLive = time })),
-        new("idle", nameof(GroupOptions.TimeToIdle), null,
+            Option(Duration, (group, time) => group.TimeToLive = time)),
+        new("time-to-idle", nameof(GroupOptions.TimeToIdle), null,
             "How long an entry lives after it was last used.",
-            Option(Duration, (group, time) => group with { TimeToIdle = time })),
-        new("jitter", nameof(GroupOptions.Jitter), "0.1",
+            Option(Duration, (group, time) => group.TimeToIdle = time)),
+        new("jitter", nameof(GroupOptions.JitterRatio), "0.1",
             "By how much the group's times are shortened at random, 0 to 0.1.",
-            Option(Number, (group, jitter) => group with { Jitter = jitter })),
-        new("not-found", nameof(GroupOptions.NotFoundTimeToLive), "5s",
+            Option(Number, (group, jitter) => group.JitterRatio = jitter)),
+        new("not-found-ttl", nameof(GroupOptions.NotFoundTimeToLive), "5s",
             "How long it is remembered that the origin does not have a key.",
-            Option(Duration, (group, time) => group with { NotFoundTimeToLive = time })),
-        new("refresh", nameof(GroupOptions.RefreshAfter), null,
+            Option(Duration, (group, time) => group.NotFoundTimeToLive = time)),
+        new("refresh-after", nameof(GroupOptions.RefreshAfter), null,
             "The age at which a read loads the value again in the background; below `ttl`.",
-            Option(Duration, (group, time) => group with { RefreshAfter = time })),
-        new("grace", nameof(GroupOptions.Grace), "0s",
+            Option(Duration, (group, time) => group.RefreshAfter = time)),
+        new("stale-if-error", nameof(GroupOptions.StaleIfError), "0s",
             "How long an expired value still serves while it cannot be loaded.",
-            Option(Duration, (group, time) => group with { Grace = time })),
+            Option(Duration, (group, time) => group.StaleIfError = time)),
     ];
 
     private static GroupWord[] Keeping =>
     [
         new("share", nameof(GroupOptions.CapacityShare), "1",
             "The group's share of `--memory`, against the shares of the others.",
-            Option(Number, (group, share) => group with { CapacityShare = share })),
+            Option(Number, (group, share) => group.CapacityShare = share)),
         new("max-entries", nameof(GroupOptions.MaxEntries), "0",
             "The most entries on each node; 0: as many as fit.",
-            Option(WholeNumber, (group, count) => group with { MaxEntries = count })),
+            Option(WholeNumber, (group, count) => group.MaxEntries = count)),
         new("eviction", nameof(GroupOptions.Eviction), "w-tinylfu",
-            "The eviction policy, in place of `--policy`.",
-            Option(Policy, (group, policy) => group with { Eviction = policy })),
-        new("old-share", nameof(GroupOptions.MidpointOldPercent), "37",
-            "For midpoint-lru, in place of `--old-share`: 5 to 95 percent.",
-            Option(Percent, (group, percent) => group with { MidpointOldPercent = percent })),
-        new("old-time", nameof(GroupOptions.MidpointOldTime), "1s",
-            "For midpoint-lru, in place of `--old-time`.",
-            Option(Duration, (group, time) => group with { MidpointOldTime = time })),
-        new("replicas", nameof(GroupOptions.Replicas), "0",
+            "The eviction policy, in place of `--eviction`.",
+            Option(Policy, (group, policy) => group.Eviction = policy)),
+        new("midpoint-old-percent", nameof(GroupOptions.MidpointOldPercent), "37",
+            "For midpoint-lru, in place of `--midpoint-old-percent`: 5 to 95 percent.",
+            Option(Percent, (group, percent) => group.MidpointOldPercent = percent)),
+        new("midpoint-old-time", nameof(GroupOptions.MidpointOldTime), "1s",
+            "For midpoint-lru, in place of `--midpoint-old-time`.",
+            Option(Duration, (group, time) => group.MidpointOldTime = time)),
+        new("replicas", nameof(GroupOptions.ReplicaCount), "0",
             "Further members that keep every entry, 0 to 3. A write waits for all that are reachable.",
-            Option(WholeNumber, (group, count) => group with { Replicas = count })),
-        new("replica-wait", nameof(GroupOptions.WaitsForReplicas), "on",
+            Option(WholeNumber, (group, count) => group.ReplicaCount = count)),
+        new("wait-for-replicas", nameof(GroupOptions.WaitForReplicas), "on",
             "Off: a write does not wait for replicas, and is lost if its owner is killed right after it.",
-            Option(Switch, (group, isOn) => group with { WaitsForReplicas = isOn })),
-        new("hot", nameof(GroupOptions.HotCopies), "on",
+            Option(Switch, (group, isOn) => group.WaitForReplicas = isOn)),
+        new("near-cache", nameof(GroupOptions.EnableNearCache), "on",
             "Whether other nodes keep copies of keys that are read often.",
-            Option(Switch, (group, isOn) => group with { HotCopies = isOn })),
-        new("hot-reads", nameof(GroupOptions.HotReadsPerSecond), "100",
+            Option(Switch, (group, isOn) => group.EnableNearCache = isOn)),
+        new("near-cache-min-reads", nameof(GroupOptions.NearCacheMinReadsPerSecond), "100",
             "Reads per second from which a key is copied.",
-            Option(Number, (group, rate) => group with { HotReadsPerSecond = rate })),
+            Option(Number, (group, rate) => group.NearCacheMinReadsPerSecond = rate)),
     ];
 
     /// <summary>The row of a key; null if there is none.</summary>
@@ -129,8 +129,12 @@ internal static class GroupWords
     }
 
     private static Func<GroupSetting, string, Parsed<GroupSetting>> Option<T>(
-        Func<string, Parsed<T>> parser, Func<GroupOptions, T, GroupOptions> set) =>
-        Sets(parser, (group, value) => group with { Options = set(group.Options, value) });
+        Func<string, Parsed<T>> parser, Action<GroupOptions, T> set) =>
+        Sets(parser, (group, value) =>
+        {
+            set(group.Options, value);
+            return group;
+        });
 
     private static Func<GroupSetting, string, Parsed<GroupSetting>> Sets<T>(
         Func<string, Parsed<T>> parser, Func<GroupSetting, T, GroupSetting> set) =>

@@ -11,7 +11,7 @@ internal static class GroupSettings
 
     public static readonly Setting<EvictionPolicyKind> Policy = new()
     {
-        Flag = "--policy",
+        Flag = "--eviction",
         Shape = "NAME",
         Section = Section,
         Default = EvictionPolicies.Names[0],
@@ -24,7 +24,7 @@ internal static class GroupSettings
 
     public static readonly Setting<int> OldShare = new()
     {
-        Flag = "--old-share",
+        Flag = "--midpoint-old-percent",
         Shape = "PERCENT",
         Section = Section,
         Default = "37",
@@ -38,7 +38,7 @@ internal static class GroupSettings
 
     public static readonly Setting<TimeSpan> OldTime = new()
     {
-        Flag = "--old-time",
+        Flag = "--midpoint-old-time",
         Shape = "TIME",
         Section = Section,
         Default = "1s",

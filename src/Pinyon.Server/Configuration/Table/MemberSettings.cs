@@ -173,9 +173,9 @@ internal static class MemberSettings
         Parser = ValueParsers.FileName,
     });
 
-    public static readonly Setting<bool> MakeSecret = Row(new Setting<bool>
+    public static readonly Setting<bool> GenerateSecret = Row(new Setting<bool>
     {
-        Flag = "--make-secret",
+        Flag = "--generate-secret",
         Shape = "on|off",
         Section = Section,
         Default = "off",

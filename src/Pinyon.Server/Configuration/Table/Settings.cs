@@ -226,9 +226,9 @@ internal static class Settings
         Parser = ValueParsers.Duration,
     });
 
-    public static readonly Setting<TimeSpan> DrainTime = Row(new Setting<TimeSpan>
+    public static readonly Setting<TimeSpan> DrainTimeout = Row(new Setting<TimeSpan>
     {
-        Flag = "--drain-time",
+        Flag = "--drain-timeout",
         Shape = "TIME",
         Section = MemoryAndLimits,
         Default = "5s",
@@ -241,9 +241,9 @@ internal static class Settings
         Parser = ValueParsers.Duration,
     });
 
-    public static readonly Setting<TimeSpan> HandoffTime = Row(new Setting<TimeSpan>
+    public static readonly Setting<TimeSpan> MigrationTimeout = Row(new Setting<TimeSpan>
     {
-        Flag = "--handoff-time",
+        Flag = "--migration-timeout",
         Shape = "TIME",
         Section = MemoryAndLimits,
         Default = "30s",
@@ -252,13 +252,13 @@ internal static class Settings
         Meaning = "How long a stop brings this node's entries to the other members, at most.",
         Reason = "Enough for some gigabytes. A node without entries, or alone, does not wait.",
         Price = "Higher loses nothing of a large node, at the expense of slower stops: what ends the process must "
-            + "wait so long, and --drain-time on top. What is not there when the time is over is lost; 0s loses all.",
+            + "wait so long, and --drain-timeout on top. What is not there when the time is over is lost; 0s loses all.",
         Parser = ValueParsers.Duration,
     });
 
-    public static readonly Setting<long> HandoffRate = Row(new Setting<long>
+    public static readonly Setting<long> MigrationRate = Row(new Setting<long>
     {
-        Flag = "--handoff-rate",
+        Flag = "--migration-rate",
         Shape = "SIZE",
         Section = MemoryAndLimits,
         Default = "1GB",
@@ -266,7 +266,7 @@ internal static class Settings
         Meaning = "How much of its entries a node brings to others in a second, at most.",
         Reason = "About what a network of 10 Gbit/s carries. A join is slower in its first minute.",
         Price = "Lower leaves more of the network and the processor to clients when members change, at the expense of "
-            + "longer joins and stops: what a stop has not brought within --handoff-time is lost.",
+            + "longer joins and stops: what a stop has not brought within --migration-timeout is lost.",
         Parser = ValueParsers.Size,
     });
 
@@ -324,7 +324,7 @@ internal static class Settings
 
     public static readonly Setting<double> TraceShare = Row(new Setting<double>
     {
-        Flag = "--trace-share",
+        Flag = "--trace-sample-ratio",
         Shape = "NUMBER",
         Section = Logs,
         Default = "0.01",

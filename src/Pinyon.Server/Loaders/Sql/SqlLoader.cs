@@ -31,7 +31,7 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
     protected SqlSource Source => source;
 
     protected LoadResult TooLarge =>
-        LoadResult.Failed($"The query's value has more than {source.MaxBytes} bytes (max-load).");
+        LoadResult.Failed($"The query's value has more than {source.MaxBytes} bytes (max-value-size).");
 
     protected string LimitedQuery => $"SELECT * FROM {source.Subquery} AS pinyon_query LIMIT {MaxRows}";
 

@@ -29,14 +29,14 @@ public sealed class GroupConfigurationTests
     public void Read_GroupsAsObjects_AreTheSameAsTheList(string file, string frame, params string[] flags)
     {
         using Scene scene = new Scene().WithFile(file, frame.Replace("#", """
-            { "z:1": {"Ttl": "1m", "MaxEntries": 7, "hot": false, "hot_reads": 2.5, "Idle": null,}, // a comment
+            { "z:1": {"Ttl": "1m", "MaxEntries": 7, "near-cache": false, "near_cache_min_reads": 2.5, "TimeToIdle": null,}, // a comment
               "a": {} }
             """, StringComparison.Ordinal));
         GroupOptions[] groups = [.. scene.OptionsOf(flags).Groups.Select(group => group.Options)];
 
-        groups.ShouldBe(
-            GroupList.Parse("z:1;ttl=1m;max-entries=7;hot=off;hot-reads=2.5,a").Value.Select(group => group.Options));
-        (groups[0].MaxEntries, groups[0].HotReadsPerSecond).ShouldBe((7, 2.5));
+        groups.ShouldBeEquivalentTo(
+            GroupList.Parse("z:1;ttl=1m;max-entries=7;near-cache=off;near-cache-min-reads=2.5,a").Value.Select(group => group.Options).ToArray());
+        (groups[0].MaxEntries, groups[0].NearCacheMinReadsPerSecond).ShouldBe((7, 2.5));
     }
 
     [Fact]
@@ -44,7 +44,7 @@ public sealed class GroupConfigurationTests
     {
         using Scene scene = new Scene().WithFile("c.json", """
             {"Groups": {
-              "a": {"MaxEntrys": 1, "TimeToLive": "1s", "Idle": [1], "Replicas": 9, "OldTime": "1s"},
+              "a": {"MaxEntrys": 1, "TimeToLive": "1s", "TimeToIdle": [1], "Replicas": 9, "MidpointOldTime": "1s"},
               "b": "file:.",
               "c": {"From": "postgres"}}}
             """);
@@ -52,12 +52,12 @@ public sealed class GroupConfigurationTests
         [
             "'a') has no word MaxEntrys; did you mean max-entries?",
             "'a') has no word TimeToLive; did you mean ttl?",
-            "'a') Idle takes one value, not several.",
+            "'a') TimeToIdle takes one value, not several.",
             "'a') replicas must be 0 to 3, and is 9.",
             """'b') takes an object such as {"Ttl": "60s"}.""",
             "'c') needs exactly one of connection, connection-file and connection-env.",
             "'c') needs a query.",
-            "'a') old-time needs eviction=midpoint-lru.",
+            "'a') midpoint-old-time needs eviction=midpoint-lru.",
         ];
 
         scene.FaultsOf("--config", "c.json")
@@ -93,8 +93,8 @@ public sealed class GroupConfigurationTests
     public void Read_Policy_IsThatOfGroupsThatNameNone()
     {
         ServerOptions options = new Scene().OptionsOf(
-            "--policy", "midpoint-lru", "--old-share", "50%", "--old-time", "0s", "--demo",
-            "--groups", "a;eviction=w-tinylfu,b;old-share=37;old-time=2s");
+            "--eviction", "midpoint-lru", "--midpoint-old-percent", "50%", "--midpoint-old-time", "0s", "--demo",
+            "--groups", "a;eviction=w-tinylfu,b;midpoint-old-percent=37;midpoint-old-time=2s");
         using var groups = new ServerGroups(options, TimeProvider.System);
 
         groups.All.Where(group => group.Eviction == EvictionPolicyKind.MidpointLru)
@@ -103,9 +103,9 @@ public sealed class GroupConfigurationTests
     }
 
     [Theory]
-    [InlineData("--old-time 2s", "--old-time needs --policy midpoint-lru.")]
-    [InlineData("--policy midpoint-lru --old-share 96", "--old-share must be from 5 to 95, not 96.")]
-    [InlineData("--policy x --old-share 9", "--policy takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
+    [InlineData("--midpoint-old-time 2s", "--midpoint-old-time needs --eviction midpoint-lru.")]
+    [InlineData("--eviction midpoint-lru --midpoint-old-percent 96", "--midpoint-old-percent must be from 5 to 95, not 96.")]
+    [InlineData("--eviction x --midpoint-old-percent 9", "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
     public void Read_WrongPolicy_IsOneSentence(string line, string sentence) =>
         new Scene().FaultsOf(line.Split(' ')).ShouldBe([sentence]);
 

@@ -12,8 +12,8 @@ public sealed class GroupListTests
     {
         string directory = AppContext.BaseDirectory;
         Parsed<ImmutableArray<GroupSetting>> parsed = GroupList.Parse(
-            "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh=30s;eviction=s3-fifo, "
-            + $"docs=file:{directory}, sessions;idle=30m;share=0.5;hot=off;replicas=2;replica-wait=off");
+            "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh-after=30s;eviction=s3-fifo, "
+            + $"docs=file:{directory}, sessions;time-to-idle=30m;share=0.5;near-cache=off;replicas=2;wait-for-replicas=off");
 
         parsed.Problems.ShouldBeEmpty();
         parsed.Value.Select(group => group.Options.Name).ShouldBe(["users", "docs", "sessions"]);
@@ -25,9 +25,9 @@ public sealed class GroupListTests
         parsed.Value[1].Directory.ShouldBe(directory);
         parsed.Value[2].Options.TimeToIdle.ShouldBe(TimeSpan.FromMinutes(30));
         parsed.Value[2].Options.CapacityShare.ShouldBe(0.5);
-        parsed.Value.Select(group => group.Options.Replicas).ShouldBe([0, 0, 2]);
-        parsed.Value.Select(group => group.Options.HotCopies).ShouldBe([true, true, false]);
-        parsed.Value.Select(group => group.Options.WaitsForReplicas).ShouldBe([true, true, false]);
+        parsed.Value.Select(group => group.Options.ReplicaCount).ShouldBe([0, 0, 2]);
+        parsed.Value.Select(group => group.Options.EnableNearCache).ShouldBe([true, true, false]);
+        parsed.Value.Select(group => group.Options.WaitForReplicas).ShouldBe([true, true, false]);
     }
 
     [Theory]
@@ -39,18 +39,18 @@ public sealed class GroupListTests
     [InlineData("a;ttl", $"ttl takes {Quantity.DurationForm}, and was given nothing")]
     [InlineData("a;evicton=lru", "has no word evicton; did you mean eviction?")]
     [InlineData("a;eviction=best", "eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'best'")]
-    [InlineData("a;hot=maybe", "hot takes on or off, not 'maybe'")]
-    [InlineData("a;refresh=1s", "refresh needs a loader")]
+    [InlineData("a;near-cache=maybe", "near-cache takes on or off, not 'maybe'")]
+    [InlineData("a;refresh-after=1s", "refresh-after needs a loader")]
     [InlineData("a;replicas=4", "replicas must be 0 to 3, and is 4")]
     [InlineData("a;ttl=1s;ttl=2s", "is given ttl more than once")]
-    [InlineData("a;TTL=1s;idle=3s;ttl=1s;ttl=1s", "is given ttl more than once")]
+    [InlineData("a;TTL=1s;time-to-idle=3s;ttl=1s;ttl=1s", "is given ttl more than once")]
     [InlineData("a;ttl=300000000h", $"ttl takes {Quantity.DurationForm}, not '300000000h'")]
-    [InlineData("a;max-load=4GB", "max-load must be from 1B to 64MB, the largest value, not 4GB")]
-    [InlineData("a;max-load=0B", "max-load must be from 1B to 64MB, the largest value, not 0B")]
-    [InlineData("a;max-loads=2000000000", "max-loads must be 1 to 10000, and is 2000000000")]
+    [InlineData("a;max-value-size=4GB", "max-value-size must be from 1B to 64MB, the largest value, not 4GB")]
+    [InlineData("a;max-value-size=0B", "max-value-size must be from 1B to 64MB, the largest value, not 0B")]
+    [InlineData("a;max-concurrent-loads=2000000000", "max-concurrent-loads must be 1 to 10000, and is 2000000000")]
     [InlineData("a;share=0", "share must be more than zero, and is 0")]
-    [InlineData("a;old-share=4", "old-share must be 5 to 95, and is 4")]
-    [InlineData("a;old-time=25h", "old-time must be zero to a day, and is 25h")]
+    [InlineData("a;midpoint-old-percent=4", "midpoint-old-percent must be 5 to 95, and is 4")]
+    [InlineData("a;midpoint-old-time=25h", "midpoint-old-time must be zero to a day, and is 25h")]
     [InlineData("a;query=SELECT @key", "query needs a database in from")]
     [InlineData("a;connection-env=PATH", "connection-env needs from=postgres or mysql")]
     [InlineData("a=sqlite:db;query='@key'", "query needs @key without quotes, as in SELECT v FROM t WHERE k = @key")]
