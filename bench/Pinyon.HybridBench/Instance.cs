@@ -8,7 +8,7 @@ using Pinyon.AspNetCore;
 namespace Pinyon.HybridBench;
 
 /// <summary>An application in a process of its own, which answers each line of its input with a number.</summary>
-internal sealed class Instance(HybridCache near, HybridCache far)
+internal sealed class Instance(PinyonHybridCache near, HybridCache far)
 {
     private const int Callers = 32;
 
@@ -44,7 +44,8 @@ internal sealed class Instance(HybridCache near, HybridCache far)
     {
         using IHost host = await StartAsync(name, members);
         var instance = new Instance(
-            host.Services.GetRequiredService<HybridCache>(), host.Services.GetRequiredKeyedService<HybridCache>("far"));
+            host.Services.GetRequiredService<PinyonHybridCache>(),
+            host.Services.GetRequiredKeyedService<HybridCache>("far"));
         var node = host.Services.GetRequiredService<PinyonNode>();
         while (await Task.Run(Console.ReadLine) is { } line)
         {

@@ -11,7 +11,7 @@ internal sealed class Invoices([FromKeyedServices("prices")] Group prices, IHost
         foreach (int first in (int[])[1, 11, 6])
         {
             CacheKey[] articles = [.. Enumerable.Range(first, 20).Select(number => new CacheKey($"{number}"))];
-            IReadOnlyList<CacheResult> results = await prices.GetManyAsync(articles, stoppingToken);
+            IReadOnlyList<BatchGetResult> results = await prices.GetManyAsync(articles, stoppingToken);
             Console.WriteLine($"Articles {articles[0]} to {articles[^1]} cost {results.Sum(PriceOf)}");
         }
 
@@ -19,7 +19,7 @@ internal sealed class Invoices([FromKeyedServices("prices")] Group prices, IHost
     }
 
     // Each key has its own outcome: one that fails does not fail the batch.
-    private static int PriceOf(CacheResult result) => result switch
+    private static int PriceOf(BatchGetResult result) => result switch
     {
         { Entry: { } entry } => BitConverter.ToInt32(entry.Value.Span),
         { Error: { } error } => throw error,

@@ -28,7 +28,7 @@ app.MapPut("/prices/{id:int}/{amount}", async (int id, string amount, HybridCach
 
 app.MapDelete("/prices", (HybridCache cache) => cache.RemoveByTagAsync("prices", CancellationToken.None));
 
-app.MapGet("/changed", async (HybridCache cache, CancellationToken token) =>
+app.MapGet("/changed", async (PinyonHybridCache cache, CancellationToken token) =>
     (await cache.TryGetAsync<Timestamp>("changed", cancellationToken: token)).Value?.ToDateTimeOffset());
 
 await app.RunAsync();

@@ -97,13 +97,13 @@ public static class PinyonObjects
         string name = $"{key}";
         IServiceCollection services = builder.AddGroup(group).Services.AddLogging().AddMetrics();
         services.TryAddSingleton<ValueCodecs>();
-        services.TryAddSingleton<PinyonHybridCache.Maker>(static (cached, options, all) =>
-            new PinyonHybridCache(cached, options, all));
         if (configure is not null) services.Configure(name, configure);
         builder.Options.Configure<IOptionsFactory<PinyonHybridCacheOptions>>((node, options) =>
             node.HybridCaches[group] = options.Create(name));
-        services.RemoveAllKeyed<HybridCache>(key).AddKeyedSingleton(key, (all, _) =>
-            all.GetRequiredService<PinyonHybridCache.Maker>()(
+        services.RemoveAllKeyed<HybridCache>(key).AddKeyedSingleton<HybridCache>(key, (all, _) =>
+            all.GetRequiredKeyedService<PinyonHybridCache>(key));
+        services.RemoveAllKeyed<PinyonHybridCache>(key).AddKeyedSingleton<PinyonHybridCache>(key, (all, _) =>
+            new ClusterHybridCache(
                 GroupOf(all, builder, group),
                 all.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(builder.Key).HybridCaches[group],
                 all));

@@ -78,7 +78,7 @@ public sealed class PinyonOptions
     public IMembership? Membership { get; set; }
 
     /// <summary>How to reach the others. Null, the default: gRPC and lanes.</summary>
-    public IPeerTransport? Transport { get; set; }
+    internal IPeerTransport? Transport { get; set; }
 
     /// <summary>
     /// Where peers reach this node. Null, the default: at the port of this node's own entry among the members, on all

@@ -22,8 +22,9 @@ internal sealed class Keyspace(Group group)
     public ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken) =>
         group.SetAsync(key, value, cancellationToken);
 
-    /// <summary>Stores all values; the last one of a key wins. Returns the keys that were not stored.</summary>
-    public ValueTask<IReadOnlyList<CacheResult>> SetManyAsync(
+    /// <summary>Stores several values. If a key occurs more than once, its last value is stored.</summary>
+    /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
+    public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken) =>
         group.SetManyAsync(values, cancellationToken);
 

@@ -17,7 +17,7 @@ public readonly record struct CacheEntry(
     /// A value above 64 KB that was opened (<see cref="Group.OpenAsync"/>), in the place of its bytes. Read it
     /// once, from its beginning to its end, and dispose it. Null with all other values.
     /// </summary>
-    public Stream? Stream { get; init; }
+    internal Stream? Stream { get; init; }
 
     /// <summary>Bytes of the value.</summary>
     public long Length => Stream?.Length ?? Value.Length;

@@ -65,16 +65,29 @@ public sealed class Group
         _caller.ReadAsync(key, load: true, opens: false, cancellationToken);
 
     /// <summary>
-    /// Same, but a value above 64 KB is not copied: it comes as <see cref="CacheEntry.Stream"/>, which reads it in
-    /// pieces where it lies, at its owner too. For what passes values on, such as a server.
+    /// Opens the value of a key as a stream. Loads a missing key in the same way as <see cref="GetAsync"/>.
     /// </summary>
     /// <remarks>
-    /// While it is open its memory cannot be used for anything else, so read it soon. All values that are open together
-    /// take at most an eighth of their group's memory; then others wait for their turn.
+    /// A value above 64 KB is streamed from its owner's store instead of being copied, and its memory stays pinned
+    /// until the stream is disposed. Open streams may pin an eighth of the group's memory; further readers then wait.
     /// </remarks>
-    /// <returns>Null if the loader says that the key has no value, or if there is neither entry nor loader.</returns>
-    /// <exception cref="CacheException">The owner could not be asked, or could not load.</exception>
-    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+    /// <returns>A stream that the caller must dispose, or null if the key has no value.</returns>
+    /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
+    /// <example>
+    /// <code>
+    /// await using CacheEntryStream? film = await group.OpenReadAsync("film:7");
+    /// if (film is not null) await film.CopyToAsync(response.Body);
+    /// </code>
+    /// </example>
+    public async ValueTask<CacheEntryStream?> OpenReadAsync(
+        CacheKey key, CancellationToken cancellationToken = default) =>
+        await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+
+    /// <summary>
+    /// Reads a key like <see cref="OpenReadAsync"/>, but allocates no stream for a small value. A value above 64 KB is
+    /// returned in <see cref="CacheEntry.Stream"/>, which the caller must dispose.
+    /// </summary>
+    internal ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _caller.ReadAsync(key, load: true, opens: true, cancellationToken);
 
     /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
@@ -87,11 +100,11 @@ public sealed class Group
     /// The entries of many keys: one call to each owner, and one more if it has to load some of them, which its loader
     /// gets together. Results stand in the order of the keys, each with its own error.
     /// </summary>
-    public async ValueTask<IReadOnlyList<CacheResult>> GetManyAsync(
+    public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
         Answer[] answers = await _caller.ReadManyAsync([.. keys.Select(CacheItems.Of)], cancellationToken);
-        return [.. answers.Select((answer, i) => new CacheResult(
+        return [.. answers.Select((answer, i) => new BatchGetResult(
             keys[i], answer.Error is null ? CacheItems.EntryOf(answer.Result) : null, answer.Error))];
     }
 
@@ -119,18 +132,45 @@ public sealed class Group
         return new SetResult(result.Status is PeerStatus.Stored, result.Version);
     }
 
-    /// <summary>Keeps many values: one call to each owner. Later values of a key win over earlier ones.</summary>
-    /// <returns>The keys that were not kept, in their order, each with its error; none if all were.</returns>
-    public async ValueTask<IReadOnlyList<CacheResult>> SetManyAsync(
+    /// <summary>Stores several values, with one request to each owner. The batch is not atomic.</summary>
+    /// <remarks>
+    /// If a key occurs more than once, only its last value is written, and every occurrence reports the result of that
+    /// write.
+    /// </remarks>
+    /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
+    /// <example>
+    /// <code>
+    /// var results = await group.SetManyAsync([new("a", new CacheValue(first)), new("b", new CacheValue(second))]);
+    /// foreach (BatchSetResult result in results.Where(result => !result.IsStored))
+    /// {
+    ///     Console.WriteLine($"{result.Key}: {result.Error}");
+    /// }
+    /// </code>
+    /// </example>
+    public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
     {
-        // Only the last value of a key is sent: of two, on two ways to its owner, the wrong one could come last.
+        // Send only the last value of each key. Two values could travel on different connections and be reordered.
         KeyValuePair<CacheKey, CacheValue>[] last = [.. values.Reverse().DistinctBy(pair => pair.Key).Reverse()];
         PeerItem[] items = [.. last.Select(pair => CacheItems.Of(pair.Key, pair.Value))];
         Answer[] answers = await _caller.AskAsync(PeerOperation.Set, items, cancellationToken);
-        return [.. answers
-            .Select((answer, i) => new CacheResult(last[i].Key, null, answer.Error))
-            .Where(result => result.Error is not null)];
+
+        Dictionary<CacheKey, CacheException>? errors = null;
+        for (int i = 0; i < answers.Length; i++)
+        {
+            if (answers[i].Error is not { } error) continue;
+            errors ??= [];
+            errors[last[i].Key] = error;
+        }
+
+        var results = new BatchSetResult[values.Count];
+        for (int i = 0; i < results.Length; i++)
+        {
+            CacheKey key = values[i].Key;
+            results[i] = new BatchSetResult(key, errors?.GetValueOrDefault(key));
+        }
+
+        return results;
     }
 
     /// <summary>Removes the entry for <paramref name="key"/>.</summary>
@@ -157,12 +197,12 @@ public sealed class Group
 
     /// <summary>Removes the entries of many keys: one call to each owner.</summary>
     /// <returns>What became of each key, in the order of the keys.</returns>
-    public async ValueTask<IReadOnlyList<RemoveResult>> RemoveManyAsync(
+    public async ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
         PeerItem[] items = [.. keys.Select(CacheItems.Of)];
         Answer[] answers = await _caller.AskAsync(PeerOperation.Delete, items, cancellationToken);
-        return [.. answers.Select((answer, i) => new RemoveResult(
+        return [.. answers.Select((answer, i) => new BatchRemoveResult(
             keys[i], answer.Error is null && answer.Result.Status is PeerStatus.Found, answer.Error))];
     }
 

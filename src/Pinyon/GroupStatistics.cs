@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text.Json.Serialization;
 using Pinyon.Store;
 
 namespace Pinyon;
@@ -58,7 +59,8 @@ public readonly record struct GroupStatistics
     public long TagFloorsMerged { get; init; }
 
     /// <summary>The statistics of the group's local store, such as entry count, memory usage and evictions.</summary>
-    public StoreStatistics Store { get; init; }
+    [JsonInclude]
+    internal StoreStatistics Store { get; init; }
 
     /// <summary>
     /// The group's near-cache statistics: entries that this node caches for other owners, and the grants and
@@ -73,4 +75,18 @@ public readonly record struct GroupStatistics
     /// The group's share of the node's memory, in bytes. It covers entries, the near cache and bookkeeping.
     /// </summary>
     public long BudgetBytes { get; init; }
+
+    // The properties below repeat values of Store, so the JSON of the statistics omits them.
+
+    /// <summary>The number of entries that this node stores for the group, excluding near-cache entries.</summary>
+    [JsonIgnore]
+    public long Entries => Store.Entries;
+
+    /// <summary>The memory used by <see cref="Entries"/>, including keys and bookkeeping, in bytes.</summary>
+    [JsonIgnore]
+    public long UsedBytes => Store.Bytes;
+
+    /// <summary>The number of entries that this node has evicted to free memory for other entries.</summary>
+    [JsonIgnore]
+    public long Evictions => Store.Evicted;
 }

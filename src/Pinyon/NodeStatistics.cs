@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text.Json.Serialization;
 using Pinyon.Membership.Gossip;
 using Pinyon.Peers.Budget;
 
@@ -47,13 +48,15 @@ public readonly record struct NodeStatistics
     /// <summary>
     /// The statistics of the gossip membership protocol. All values are zero if the node does not use gossip.
     /// </summary>
-    public GossipStatistics Gossip { get; init; }
+    [JsonInclude]
+    internal GossipStatistics Gossip { get; init; }
 
     /// <summary>
     /// The statistics of the peer port, on which this node accepts connections from other members. All values are zero
     /// if the node has no peer port.
     /// </summary>
-    public PortStatistics Port { get; init; }
+    [JsonInclude]
+    internal PortStatistics Port { get; init; }
 
     /// <summary>The statistics of slot migration to and from this node.</summary>
     public HandoffStatistics Handoff { get; init; }
@@ -71,7 +74,8 @@ public readonly record struct NodeStatistics
     public long MembershipFaults { get; init; }
 
     /// <summary>The memory used by large messages that are being sent to or received from other members.</summary>
-    public MessageStatistics Messages { get; init; }
+    [JsonInclude]
+    internal MessageStatistics Messages { get; init; }
 
     /// <summary>
     /// The number of times that another member's clock was seen to be more than a minute ahead of this machine's clock.

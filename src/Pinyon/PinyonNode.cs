@@ -49,9 +49,19 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     private int _ticked;
     private volatile bool _isUpkeepFailing;
 
-    /// <summary>Starts a node. Its transport must hand what other members ask to this node.</summary>
-    /// <exception cref="ArgumentException">Invalid options; the message says which and why.</exception>
-    /// <exception cref="MemoryNotAvailableException">There is not so much memory left.</exception>
+    /// <summary>Starts a single node that owns all keys and opens no port.</summary>
+    /// <remarks>
+    /// To start a member of a cluster, use <c>AddPinyon</c> or <c>PinyonHost</c> from the Pinyon.AspNetCore package.
+    /// </remarks>
+    /// <exception cref="ArgumentException">The options are invalid. The message lists every error.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// <see cref="PinyonNodeOptions.MemoryBytes"/> exceeds the memory that is available to the process.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// await using var node = new PinyonNode(new PinyonNodeOptions { Name = "node1" });
+    /// </code>
+    /// </example>
     public PinyonNode(PinyonNodeOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -237,7 +247,6 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     private static List<string> FaultsOf(PinyonNodeOptions options)
     {
         List<string> faults = [.. options.Validate()];
-        if (options.Membership is null) faults.Add($"{nameof(options.Membership)} must not be null.");
         if (options.Transport is null) faults.Add($"{nameof(options.Transport)} must not be null.");
         return faults;
     }

@@ -22,11 +22,15 @@ public sealed class PinyonNodeOptions
     /// <summary>This node's name among the members.</summary>
     public required string Name { get; set; }
 
-    /// <summary>Who the members are, this node among them.</summary>
-    public required IMembership Membership { get; set; }
+    /// <summary>The membership provider. By default, this node is the only member.</summary>
+    internal IMembership Membership
+    {
+        get => field ?? new StaticMembership([new Member(Name, "127.0.0.1:7946")]);
+        set;
+    }
 
-    /// <summary>How to reach the others.</summary>
-    public required IPeerTransport Transport { get; set; }
+    /// <summary>The transport that connects to other members. A node that is the only member needs none.</summary>
+    internal IPeerTransport Transport { get; set; } = new NullPeerTransport();
 
     /// <summary>
     /// Bytes for everything that this node keeps: entries, their keys, index and bookkeeping. Default 256 MB. Higher

@@ -18,12 +18,12 @@ public readonly record struct ScanCursor
     }
 
     /// <summary>The name of the member to scan next, or null to start with the first member.</summary>
-    public string? Member { get; }
+    internal string? Member { get; }
 
     /// <summary>
     /// An opaque position within the keys of <see cref="Member"/>, or 0 to start with that member's first key.
     /// </summary>
-    public ulong Position { get; }
+    internal ulong Position { get; }
 
     /// <summary>Parses a cursor from the text that <see cref="ToString"/> produces.</summary>
     /// <param name="text">Either <c>0</c>, or a hexadecimal position followed by a dot and a member name.</param>
@@ -36,7 +36,7 @@ public readonly record struct ScanCursor
 
         int dot = text.IndexOf('.', StringComparison.Ordinal);
         string name = text[(dot + 1)..];
-        if (dot < 1 || !Membership.Member.IsName(name)
+        if (dot < 1 || !Pinyon.Member.IsName(name)
             || !ulong.TryParse(text.AsSpan(0, dot), NumberStyles.AllowHexSpecifier, null, out ulong position))
         {
             return false;

@@ -14,7 +14,7 @@ internal sealed class HybridRequest(
 {
     private static readonly string[] Tags = [SimulatedClient.Tag];
 
-    private readonly HybridCache _cache = node.Cache ??= NewCache(node, world);
+    private readonly PinyonHybridCache _cache = node.Cache ??= NewCache(node, world);
     private readonly Origin _origin = world.Scenario.Factories!;
 
     public Task AskAsync(bool isGet) => (isGet ? 0 : world.Random.NextDouble()) switch
@@ -27,7 +27,7 @@ internal sealed class HybridRequest(
         _ => client.RemoveAllAsync(node, () => _cache.ClearAsync(allowFailSafe: world.Random.Next(2) == 0)),
     };
 
-    private static PinyonHybridCache NewCache(SimulatedNode node, World world)
+    private static ClusterHybridCache NewCache(SimulatedNode node, World world)
     {
         // The meter ends with the services, so it keeps no world alive.
         using ServiceProvider services = new ServiceCollection()

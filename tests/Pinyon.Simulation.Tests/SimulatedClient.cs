@@ -90,7 +90,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private async Task GetManyAsync(SimulatedNode node)
     {
         Operation get = Begin(node, OperationKind.Get);
-        foreach (CacheResult result in await node.Group.GetManyAsync([.. keys.Select(key => new CacheKey(key))]))
+        foreach (BatchGetResult result in await node.Group.GetManyAsync([.. keys.Select(key => new CacheKey(key))]))
         {
             history.Add(result.Key.ToString(), result.Error is { } error ? Ended(get, error)
                 : Seen(get, world.HasOrigin ? Loaded(result.Entry) : result.Entry));
@@ -108,11 +108,11 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     {
         var sets = keys.ToDictionary(
             key => key, _ => Begin(node, OperationKind.Set, world.NextValue()));
-        IReadOnlyList<CacheResult> failed = await node.Group.SetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await node.Group.SetManyAsync(
             [.. sets.Select(set => KeyValuePair.Create(new CacheKey(set.Key), Bytes(set.Value.Value!.Value)))]);
         foreach ((string key, Operation set) in sets)
         {
-            history.Add(key, Ended(set, failed.FirstOrDefault(result => result.Key == key).Error));
+            history.Add(key, Ended(set, results.Single(result => result.Key == key).Error));
         }
     }
 

@@ -22,7 +22,7 @@ internal sealed record SimulatedNode(
     public Group Group { get; } = Node.Group(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>The group as a HybridCache; null before its first use.</summary>
-    public HybridCache? Cache { get; set; }
+    public PinyonHybridCache? Cache { get; set; }
 
     public GroupOwner Owner { get; } = Node.OwnerFor(PinyonNodeOptions.DefaultGroup);
 }

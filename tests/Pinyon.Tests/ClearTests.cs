@@ -63,7 +63,7 @@ public sealed class ClearTests : IAsyncDisposable
         await On('c').RemoveByTagAsync("third", Cancellation);
         await On('a').RemoveByTagAsync("nobody", Cancellation);
 
-        IReadOnlyList<CacheResult> found = await On('b').GetManyAsync(Keys(60), Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('b').GetManyAsync(Keys(60), Cancellation);
         for (int i = 0; i < 60; i++)
         {
             (found[i].Entry is null).ShouldBe(i % 3 == 0);
@@ -162,7 +162,7 @@ public sealed class ClearTests : IAsyncDisposable
         CacheKey[] keys = Keys(count);
         KeyValuePair<CacheKey, CacheValue>[] values =
             [.. keys.Select((key, i) => KeyValuePair.Create(key, Nut with { Tags = tags(i) }))];
-        (await On('a').SetManyAsync(values, Cancellation)).ShouldBeEmpty();
+        (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
     }
 
     private Group On(char node) => _cluster[$"{node}"].Group("default");

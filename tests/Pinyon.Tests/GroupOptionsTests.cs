@@ -109,7 +109,7 @@ public sealed class GroupOptionsTests
             node.Membership = null!;
             node.Transport = null!;
         })))
-            .Message.ShouldContain("Membership must not be null. Transport must not be null.");
+            .Message.ShouldContain("Transport must not be null.");
     }
 
     [Theory]

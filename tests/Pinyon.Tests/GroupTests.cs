@@ -81,9 +81,9 @@ public sealed class GroupTests : IAsyncDisposable
         KeyValuePair<CacheKey, CacheValue>[] values =
             [.. Enumerable.Range(0, 1000).Select(i => KeyValuePair.Create(new CacheKey($"key-{i}"), Text($"{i}")))];
 
-        (await On('a').SetManyAsync(values, Cancellation)).ShouldBeEmpty();
+        (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         CacheKey[] keys = [.. values.Select(pair => pair.Key)];
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
         foreach (string other in (string[])["b", "c"])
         {
@@ -116,7 +116,7 @@ public sealed class GroupTests : IAsyncDisposable
         string owner = _cluster["a"].OwnerOf("{t}").Name;
         Group other = On("abc".First(name => name.ToString() != owner));
 
-        (await other.SetManyAsync(values, Cancellation)).ShouldBeEmpty();
+        (await other.SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
 
         _cluster.Transport.Calls(TestCluster.MemberNamed(owner), PeerOperation.Set).ShouldBe(2);
         TextOf((await other.TryGetAsync("{t}100", Cancellation)).ShouldNotBeNull()).ShouldBe("55100");
@@ -131,11 +131,25 @@ public sealed class GroupTests : IAsyncDisposable
             await On('a').SetAsync(key, new CacheValue(new byte[1 << 20]), Cancellation);
         }
 
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
         found.Select(result => result.Key).ShouldBe(keys);
         found.ShouldAllBe(result => result.Entry!.Value.Value.Length == 1 << 20);
         _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Load).ShouldBe(3);
+    }
+
+    [Fact]
+    public async Task SetMany_WithRepeatedKeys_ReturnsOneResultForEachElementInOrder()
+    {
+        _cluster.Transport.BeforeDelivery = (member, _) =>
+            member.Name == "c" ? throw new IOException("no answer") : ValueTask.CompletedTask;
+        CacheKey[] keys = [.. OneKeyOfEach(), .. OneKeyOfEach().Reverse()];
+
+        IReadOnlyList<BatchSetResult> results =
+            await On('a').SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, Text("x")))], Cancellation);
+
+        results.Select(result => result.Key).ShouldBe(keys);
+        results.Select(result => result.IsStored).ShouldBe(keys.Select(key => _cluster["a"].OwnerOf(key).Name != "c"));
     }
 
     [Fact]
@@ -146,10 +160,11 @@ public sealed class GroupTests : IAsyncDisposable
         CacheKey[] keys = [.. OneKeyOfEach()];
 
         KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Text("x")))];
-        IReadOnlyList<CacheResult> failed = await On('a').SetManyAsync(values, Cancellation);
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchSetResult> results = await On('a').SetManyAsync(values, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
-        CacheResult only = failed.ShouldHaveSingleItem();
+        results.Select(result => result.Key).ShouldBe(keys);
+        BatchSetResult only = results.Where(result => !result.IsStored).ShouldHaveSingleItem();
         _cluster["a"].OwnerOf(only.Key).Name.ShouldBe("c");
         only.Error!.Failure.ShouldBe(CacheFailure.BrokenAnswer);
         only.Error.Message.ShouldContain("c (c.test:7946)");

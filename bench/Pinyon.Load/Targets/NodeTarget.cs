@@ -97,7 +97,7 @@ internal sealed class NodeTarget : ITarget
     private async ValueTask<Outcome> ReadManyAsync(LoadRequest request, CancellationToken cancellationToken)
     {
         CacheKey[] keys = [.. request.Keys.Select(number => _keys[number])];
-        IReadOnlyList<CacheResult> results = await _group.GetManyAsync(keys, cancellationToken);
+        IReadOnlyList<BatchGetResult> results = await _group.GetManyAsync(keys, cancellationToken);
         if (results.FirstOrDefault(result => result.Error is not null).Error is { } error)
         {
             return Fault(error);
@@ -110,11 +110,11 @@ internal sealed class NodeTarget : ITarget
 
     private async ValueTask<Outcome> WriteAsync(LoadRequest request, CancellationToken cancellationToken)
     {
-        IReadOnlyList<CacheResult> failed = await _group.SetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await _group.SetManyAsync(
             [.. request.Keys.Select(number => KeyValuePair.Create(
                 _keys[number], new CacheValue(_values.ToBytes(number, request.Nonce))))],
             cancellationToken);
-        return failed.Count == 0 ? default : Fault(failed[0].Error!);
+        return results.FirstOrDefault(result => !result.IsStored).Error is { } error ? Fault(error) : default;
     }
 
     private bool Judge(int number, in CacheEntry? entry) =>

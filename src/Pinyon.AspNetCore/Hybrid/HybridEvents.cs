@@ -62,10 +62,6 @@ internal sealed partial class HybridEvents
         if (isWatched) Announce(new HybridEvent(kind, key, fault), tags ?? []);
     }
 
-    [LoggerMessage(601, LogLevel.Warning, "This application has version 11 of the caching abstractions. Add the package"
-        + " Pinyon.Caching11 and call UseCaching11(), or a factory with a HybridCacheEntryContext can undo a removal.")]
-    public partial void NeedsCaching11();
-
     private static KeyValuePair<string, object?> NameOf(HybridEventKind kind) =>
         new("pinyon.event", SnakeCase<HybridEventKind>.Of(kind));
 

@@ -9,8 +9,11 @@ public sealed class PinyonEntryContext
 {
     private readonly PinyonEntryOptions _options;
 
-    internal PinyonEntryContext(PinyonEntryOptions options)
+    /// <summary>Creates a context without a stale value, for example in a test double of the cache.</summary>
+    /// <param name="options">The options that the factory can override.</param>
+    public PinyonEntryContext(PinyonEntryOptions options)
     {
+        ArgumentNullException.ThrowIfNull(options);
         _options = options;
         (Expiration, LocalCacheExpiration) = (options.Expiration, options.LocalCacheExpiration);
         (Flags, LocalSize) = (options.Flags, options.LocalSize);

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
 
@@ -14,9 +13,6 @@ public sealed class PinyonEntryOptions
 {
     // The standard type is sealed. Its instances lead back to ours through this table, so no overload is needed twice.
     private static readonly ConditionalWeakTable<HybridCacheEntryOptions, PinyonEntryOptions> Extended = [];
-
-    /// <summary>Null before version 11 of the abstractions.</summary>
-    private static readonly PropertyInfo? StandardSize = typeof(HybridCacheEntryOptions).GetProperty(nameof(LocalSize));
 
     private HybridCacheEntryOptions? _standard;
 
@@ -74,9 +70,6 @@ public sealed class PinyonEntryOptions
     /// <summary>Whether a load goes on, and is cached, after its callers have timed out; default yes.</summary>
     public bool? AllowTimedOutFactoryBackgroundCompletion { get; init; }
 
-    /// <summary>Whether the application runs with version 11 of the abstractions, or a later one.</summary>
-    internal static bool IsVersion11 => StandardSize is not null;
-
     /// <summary>The standard options, by which Pinyon finds these again.</summary>
     [return: NotNullIfNotNull(nameof(options))]
     public static implicit operator HybridCacheEntryOptions?(PinyonEntryOptions? options) =>
@@ -92,7 +85,7 @@ public sealed class PinyonEntryOptions
             Expiration = options.Expiration,
             LocalCacheExpiration = options.LocalCacheExpiration,
             Flags = options.Flags,
-            LocalSize = (long?)StandardSize?.GetValue(options),
+            LocalSize = options.LocalSize,
         };
 
     internal bool Has(HybridCacheEntryFlags flag) => (Flags & flag) == flag;

@@ -49,8 +49,11 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
             return;
         }
 
-        IReadOnlyList<CacheResult> failed = await keyspace.SetManyAsync(pairs, context.RequestAborted);
-        if (failed.Count > 0) throw new KeysFailedException(pairs.Count, failed);
+        IReadOnlyList<BatchSetResult> results = await keyspace.SetManyAsync(pairs, context.RequestAborted);
+        if (results.All(result => result.IsStored)) return;
+
+        BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];
+        throw new KeysFailedException(pairs.Count, failed);
     }
 
     private async Task GetAsync(HttpContext context, CacheKey key)

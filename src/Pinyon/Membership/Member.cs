@@ -15,7 +15,7 @@ public sealed record Member
     public const int MaxWeight = 100;
 
     /// <summary>The version of the protocol between members that this library speaks.</summary>
-    public const int CurrentProtocol = 1;
+    internal const int CurrentProtocol = 1;
 
     /// <summary>The longest name, in characters.</summary>
     internal const int MaxNameLength = 255;
@@ -67,7 +67,7 @@ public sealed record Member
     /// Which start of the member this is: a random number that each process draws anew. 0, the default: the source does
     /// not know, as a static list. Another instance under a known name is another process, with empty memory.
     /// </summary>
-    public ulong Instance { get; init; }
+    internal ulong Instance { get; init; }
 
     /// <summary>What the source believes of it; default <see cref="MemberState.Alive"/>.</summary>
     public MemberState State { get; init; }
@@ -76,13 +76,13 @@ public sealed record Member
     public string Zone { get; init; } = "";
 
     /// <summary>The newest version of the protocol between members that it speaks.</summary>
-    public int Protocol { get; init; } = CurrentProtocol;
+    internal int Protocol { get; init; } = CurrentProtocol;
 
     /// <summary>
     /// Where clients reach it, by the name of the front end: <c>http</c>, <c>grpc</c>, <c>resp</c>. Empty where the
     /// source does not know. Peers use <see cref="Address"/>.
     /// </summary>
-    public ImmutableSortedDictionary<string, HostPort> Doors { get; init; } =
+    internal ImmutableSortedDictionary<string, HostPort> Doors { get; init; } =
         ImmutableSortedDictionary<string, HostPort>.Empty;
 
     /// <summary>Whether it owns slots: it is alive, or not confirmed to be dead, and has a weight.</summary>

@@ -17,10 +17,9 @@ public sealed class ProjectArrowTests
         new("Pinyon.Etcd", ["Pinyon.AspNetCore"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
         new("Pinyon.AspNetCore",
             ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
-            [],
+            ["Microsoft.Extensions.Caching.Abstractions"],
             ["Microsoft.AspNetCore.App"]),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
-        new("Pinyon.Caching11", ["Pinyon.AspNetCore"], ["Microsoft.Extensions.Caching.Abstractions"], []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
             [

@@ -134,7 +134,6 @@ public sealed class RoomTests
             Face, Hybrid, $"{Hybrid}.Levels", Serialization, Observation, "Pinyon.Peers.*", Text, Versions,
             "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Groups.SecondLevel",
             "Pinyon.Groups.Owned.LoadRights", Loading, "Pinyon.Store.Condition"),
-        new("Pinyon.Caching11", Face, "Pinyon.AspNetCore", Hybrid, $"{Hybrid}.Calls"),
 
         // The server: a front end knows the keyspace, and none knows another.
         new("Pinyon.Server", "Pinyon.*"),

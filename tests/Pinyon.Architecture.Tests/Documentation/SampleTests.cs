@@ -11,13 +11,12 @@ public sealed class SampleTests
         using System.Threading.Tasks;
         using Microsoft.AspNetCore.Builder; using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting; using Microsoft.Extensions.Logging;
-        using Pinyon; using Pinyon.AspNetCore; using Pinyon.Peering; using Pinyon.Membership; using Pinyon.Peers;
-        using Microsoft.Extensions.Caching.Hybrid; using Pinyon.AspNetCore.Hybrid; using Pinyon.AspNetCore.Typed;
+        using Microsoft.Extensions.Caching.Hybrid; using Pinyon;
 
         internal static class Sample
         {
             internal static async Task RunAsync(
-                WebApplicationBuilder builder, WebApplication app, IPeerTransport transport, HybridCache hybrid)
+                WebApplicationBuilder builder, WebApplication app, PinyonHybridCache hybrid)
             {
         """;
 

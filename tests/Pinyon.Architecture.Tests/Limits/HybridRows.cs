@@ -9,7 +9,7 @@ internal static class HybridRows
         {
             Resource = "Objects in the first level, on the garbage-collected heap (`pinyon.hybrid.local.usage`)",
             Bound = "`MaximumLocalEntries` and `MaximumLocalBytes`",
-            Time = "Their expiration, and up to {PinyonHybridCache.SweepInterval} more",
+            Time = "Their expiration, and up to {ClusterHybridCache.SweepInterval} more",
             WhenFull = "Objects that are not read are evicted",
             Test = "FirstLevelTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
         },

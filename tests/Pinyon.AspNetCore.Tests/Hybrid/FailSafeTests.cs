@@ -15,7 +15,7 @@ public sealed class FailSafeTests
     {
         await trio.PassAsync(10);
 
-        foreach (HybridCache cache in trio.All) (await trio.GetAsync(cache, null)).ShouldBe("last");
+        foreach (PinyonHybridCache cache in trio.All) (await trio.GetAsync(cache, null)).ShouldBe("last");
 
         trio.Loads.ShouldBe(1);
         await trio.PassAsync(29);
@@ -148,12 +148,12 @@ public sealed class FailSafeTests
     {
         var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
         var anyAge = new PinyonEntryOptions { AllowStaleOnReadOnly = true };
-        (await guest.Get<HybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeTrue();
+        (await guest.Get<PinyonHybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeTrue();
         await trio.A.RemoveAsync(Key);
 
         trio.Cluster.Cut(guest);
 
-        (await guest.Get<HybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeFalse();
+        (await guest.Get<PinyonHybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeFalse();
     });
 
     [Fact]
@@ -175,7 +175,7 @@ public sealed class FailSafeTests
         await trio.WarmAsync("old", eager);
         await trio.PassAsync(5);
 
-        foreach (HybridCache cache in trio.All) (await trio.GetAsync(cache, "new", 1, eager)).ShouldBe("old");
+        foreach (PinyonHybridCache cache in trio.All) (await trio.GetAsync(cache, "new", 1, eager)).ShouldBe("old");
 
         await trio.PassAsync(1.1);
         await trio.ShouldAllHaveAsync("new");
@@ -186,7 +186,7 @@ public sealed class FailSafeTests
     public void Factory_OnAnotherInstance_GetsTheETagAndMayKeepTheValue() => Run(async trio =>
     {
         List<(string?, DateTimeOffset?)> seen = [];
-        foreach (HybridCache cache in trio.All)
+        foreach (PinyonHybridCache cache in trio.All)
         {
             (await cache.GetOrCreateAsync("page", (context, _) =>
             {

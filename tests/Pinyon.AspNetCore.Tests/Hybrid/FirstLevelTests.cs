@@ -23,7 +23,7 @@ public sealed class FirstLevelTests
     [MemberData(nameof(Trio.Ends), MemberType = typeof(Trio))]
     public void Removal_OnAnyInstance_HasEndedAllObjectsWhenItReturns(string how) => Trio.Run(async trio =>
     {
-        foreach (HybridCache cache in trio.All)
+        foreach (PinyonHybridCache cache in trio.All)
         {
             await trio.WarmAsync("old");
 
@@ -65,14 +65,14 @@ public sealed class FirstLevelTests
     {
         VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
         await trio.Cluster.AddAsync(another => another.Configure(node => node.Weight = 0));
-        for (int i = 0; i < 2; i++) await trio.GetAsync(guest.Get<HybridCache>(), "old");
+        for (int i = 0; i < 2; i++) await trio.GetAsync(guest.Get<PinyonHybridCache>(), "old");
         long calls = guest.Node.Statistics.PeerCalls;
-        (await trio.GetAsync(guest.Get<HybridCache>(), "new")).ShouldBe("old");
+        (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("old");
         guest.Node.Statistics.PeerCalls.ShouldBe(calls);
 
         await trio.A.RemoveByTagAsync("tree");
 
-        (await trio.GetAsync(guest.Get<HybridCache>(), "new")).ShouldBe("new");
+        (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("new");
     });
 
     [Fact]
@@ -107,7 +107,7 @@ public sealed class FirstLevelTests
     public void Tag_RemovedByAnInstanceThatHasLostOneThatOwnsNothing_IsPassedOn() => Trio.Run(async trio =>
     {
         var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
-        HybridCache cache = guest.Get<HybridCache>();
+        PinyonHybridCache cache = guest.Get<PinyonHybridCache>();
         await cache.RemoveByTagAsync("opens its links");
         await cache.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache }, ["tree"]);
         await trio.PassAsync(0.1);
@@ -301,7 +301,7 @@ public sealed class FirstLevelTests
     public void Hit_WithAStateOrAnInterpolatedKey_AllocatesNothing() => Trio.Run(
         async trio =>
         {
-            HybridCache cache = trio.A;
+            PinyonHybridCache cache = trio.A;
             for (int i = 0; i < 3; i++) await cache.GetOrCreateAsync(Key, _ => ValueTask.FromResult("value"));
 
             Enumerable.Range(0, 3).Min(_ => BytesOfHits(cache, "ne")).ShouldBe(0);
@@ -312,7 +312,7 @@ public sealed class FirstLevelTests
     public void KeyedCache_HasEntriesAndTagsOfItsOwn() => Trio.Run(
         async trio =>
         {
-            HybridCache[] keyed = [.. trio.Nodes.Select(node => node.Services.GetRequiredKeyedService<HybridCache>(7))];
+            PinyonHybridCache[] keyed = [.. trio.Nodes.Select(node => node.Services.GetRequiredKeyedService<PinyonHybridCache>(7))];
             await trio.GetAsync(keyed[0], "keyed");
             await trio.WarmAsync("plain");
 
@@ -322,7 +322,7 @@ public sealed class FirstLevelTests
         },
         more: pinyon => pinyon.AddKeyedHybridCache(7));
 
-    private static long BytesOfHits(HybridCache cache, string end)
+    private static long BytesOfHits(PinyonHybridCache cache, string end)
     {
         long before = GC.GetAllocatedBytesForCurrentThread();
         ValueTask<string> plain = cache.GetOrCreateAsync(Key, 1, static (_, _) => ValueTask.FromResult(""));

@@ -27,7 +27,7 @@ public sealed class HybridPageTests
         builder.AddPinyon().AddTypedGroup<User, UserLoader>("users");
         using IHost host = builder.Build();
         await host.StartAsync();
-        HybridCache hybrid = host.Services.GetRequiredService<HybridCache>();
+        PinyonHybridCache hybrid = host.Services.GetRequiredService<PinyonHybridCache>();
 
         var resilient = new PinyonEntryOptions
         {

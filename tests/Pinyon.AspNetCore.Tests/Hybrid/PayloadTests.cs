@@ -38,7 +38,7 @@ public sealed partial class PayloadTests
     {
         VirtualNode added = await trio.Cluster.AddAsync(pinyon =>
             pinyon.AddHybridCache(options => options.DefaultEntryOptions = new() { SchemaVersion = 2 }));
-        HybridCache next = added.Get<HybridCache>();
+        PinyonHybridCache next = added.Get<PinyonHybridCache>();
 
         for (int round = 0; round < 3; round++)
         {

@@ -16,7 +16,7 @@ public sealed class RealThreadsTests
     {
         await using var app = Instances.Build(
             0, [Instances.MemberAt(0, 1)], TimeProvider.System, pinyon => pinyon.AddHybridCache());
-        HybridCache cache = app.Services.GetRequiredService<HybridCache>();
+        PinyonHybridCache cache = app.Services.GetRequiredService<PinyonHybridCache>();
         await Task.Run(() =>
         {
             SynchronizationContext.SetSynchronizationContext(new StuckContext());
@@ -53,10 +53,10 @@ public sealed class RealThreadsTests
             for (int i = 1; i <= changes; i++)
             {
                 Volatile.Write(ref origin, i);
-                await Trio.EndAsync(apps.Service<HybridCache>(i), i % 4 == 0 ? "tag" : "remove");
+                await Trio.EndAsync(apps.Service<PinyonHybridCache>(i), i % 4 == 0 ? "tag" : "remove");
                 Volatile.Write(ref acknowledged, i);
                 await ReadAsync(i);
-                (await apps.Service<HybridCache>(i + 1).TryGetAsync<string>(Trio.Key)).Found.ShouldBeTrue();
+                (await apps.Service<PinyonHybridCache>(i + 1).TryGetAsync<string>(Trio.Key)).Found.ShouldBeTrue();
             }
         });
 
@@ -72,7 +72,7 @@ public sealed class RealThreadsTests
         async Task ReadAsync(int instance)
         {
             int least = Volatile.Read(ref acknowledged);
-            string value = await apps.Service<HybridCache>(instance).GetOrCreateAsync(
+            string value = await apps.Service<PinyonHybridCache>(instance).GetOrCreateAsync(
                 Trio.Key, _ => new ValueTask<string>($"{Volatile.Read(ref origin)}".PadRight(length)), tags: ["tree"]);
             int.Parse(value.AsSpan(0, 10)).ShouldBeGreaterThanOrEqualTo(least);
         }

@@ -196,7 +196,7 @@ public sealed class RightToLoadTests
     [Fact]
     public void Failure_AfterACancelledLoad_PassesTheRightToOneInstance() => Trio.Run(async trio =>
     {
-        HybridCache fourth = (await trio.Cluster.AddAsync()).Get<HybridCache>();
+        PinyonHybridCache fourth = (await trio.Cluster.AddAsync()).Get<PinyonHybridCache>();
         using CancellationTokenSource soon = new(TimeSpan.FromSeconds(0.2), trio.Cluster.Time);
         _ = trio.GetAsync(trio.A, "cancelled", 60, token: soon.Token);
         await trio.PassAsync(0.1);
@@ -267,10 +267,10 @@ public sealed class RightToLoadTests
         VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
         trio.Cluster.Cut(guest);
 
-        (await trio.GetAsync(guest.Get<HybridCache>(), "alone")).ShouldBe("alone");
+        (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "alone")).ShouldBe("alone");
 
-        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<HybridCache>().RemoveAsync(Key));
-        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<HybridCache>().RemoveByTagAsync("tree"));
+        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<PinyonHybridCache>().RemoveAsync(Key));
+        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<PinyonHybridCache>().RemoveByTagAsync("tree"));
     });
 
     [Fact]

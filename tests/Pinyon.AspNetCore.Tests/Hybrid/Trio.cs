@@ -16,13 +16,13 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
     /// <summary>The owner of the key first.</summary>
     public VirtualNode[] Nodes { get; } = [.. cluster.Nodes.OrderBy(node => node != cluster.OwnerOf(Key))];
 
-    public HybridCache Owner => Nodes[0].Get<HybridCache>();
+    public PinyonHybridCache Owner => Nodes[0].Get<PinyonHybridCache>();
 
-    public HybridCache A => Nodes[1].Get<HybridCache>();
+    public PinyonHybridCache A => Nodes[1].Get<PinyonHybridCache>();
 
-    public HybridCache B => Nodes[2].Get<HybridCache>();
+    public PinyonHybridCache B => Nodes[2].Get<PinyonHybridCache>();
 
-    public HybridCache[] All => [.. cluster.Nodes.Select(node => node.Get<HybridCache>())];
+    public PinyonHybridCache[] All => [.. cluster.Nodes.Select(node => node.Get<PinyonHybridCache>())];
 
     public int Loads => Count(HybridEventKind.Load);
 
@@ -48,7 +48,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
     /// <summary>Gets the key, with a factory that ignores its token, and after some seconds returns a value or, without
     /// one, throws.</summary>
     public async Task<string> GetAsync(
-        HybridCache cache,
+        PinyonHybridCache cache,
         string? value,
         double seconds = 0,
         HybridCacheEntryOptions? options = null,
@@ -68,7 +68,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
     {
         for (int round = 0; round < 4; round++)
         {
-            foreach (HybridCache cache in All) await GetAsync(cache, value, options: options);
+            foreach (PinyonHybridCache cache in All) await GetAsync(cache, value, options: options);
         }
 
         int hits = Count(HybridEventKind.LocalHit);
@@ -78,11 +78,11 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
 
     public async Task ShouldAllHaveAsync(string? value)
     {
-        foreach (HybridCache cache in All) (await cache.TryGetAsync<string>(Key)).Value.ShouldBe(value);
+        foreach (PinyonHybridCache cache in All) (await cache.TryGetAsync<string>(Key)).Value.ShouldBe(value);
     }
 
     /// <summary>Ends the key's entry in one of the ways that there are.</summary>
-    public static ValueTask EndAsync(HybridCache cache, string how) => how switch
+    public static ValueTask EndAsync(PinyonHybridCache cache, string how) => how switch
     {
         "remove" => cache.RemoveAsync(["other", Key]),
         "expire" => cache.ExpireAsync(Key),

@@ -66,7 +66,7 @@ public sealed class HttpFrontEndTests : IDisposable
         var error = new CacheException(failure, $"{Secret} is down", new IOException(Secret));
 
         await ShouldHideAsync(error);
-        await ShouldHideAsync(new KeysFailedException(2, [new CacheResult("pine", null, error)]));
+        await ShouldHideAsync(new KeysFailedException(2, [new BatchSetResult("pine", error)]));
     }
 
     [Fact]

@@ -134,7 +134,7 @@ public sealed class BrokenChangeTests
             await Task.Delay(TimeSpan.FromSeconds(2), time);   // the source has failed, which is logged
             CacheKey key = TestCluster.KeysOf(node, "b").First();
 
-            IReadOnlyList<CacheResult> found = await node.Group("default").GetManyAsync([key]);
+            IReadOnlyList<BatchGetResult> found = await node.Group("default").GetManyAsync([key]);
             found[0].Error.ShouldBeNull("what the logger threw about b is no answer");
             list.Set(PublisherWorld.MembersOf("ad"));
             await Task.Delay(TimeSpan.FromSeconds(2), time);   // a look at what went wrong, which is logged

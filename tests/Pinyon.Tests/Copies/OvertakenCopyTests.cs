@@ -112,7 +112,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         var value = new CacheValue(new byte[10_000]);
         KeyValuePair<CacheKey, CacheValue>[] values = [.. TestCluster.KeysOf(_cluster['a'], "a").Take(1200)
             .Select(key => KeyValuePair.Create(key, value))];
-        (await _cluster.On('a').SetManyAsync(values, Cancellation)).ShouldBeEmpty();
+        (await _cluster.On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         (await _cluster.GetAsync('a')).ShouldBeNull();
     }
 }

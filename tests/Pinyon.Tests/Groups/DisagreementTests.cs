@@ -156,8 +156,8 @@ public sealed class DisagreementTests : IAsyncDisposable
             .Where(key => _cluster["a"].OwnerOf(key).Name != "x" && _cluster["b"].OwnerOf(key).Name != "y")];
 
         KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Value))];
-        (await On("a").SetManyAsync(values, Cancellation)).ShouldBeEmpty();
-        IReadOnlyList<CacheResult> found = await On("a").GetManyAsync(keys, Cancellation);
+        (await On("a").SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
+        IReadOnlyList<BatchGetResult> found = await On("a").GetManyAsync(keys, Cancellation);
 
         found.ShouldAllBe(result => result.Entry != null);
         _cluster["b"].Statistics.Moved.ShouldBeGreaterThan(0);

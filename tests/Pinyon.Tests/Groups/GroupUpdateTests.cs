@@ -218,7 +218,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         CacheKey[] keys = [.. Enumerable.Range(0, 60).Select(i => new CacheKey($"nut-{i}"))];
         foreach (CacheKey key in keys.Take(40)) await On("a").SetAsync(key, Value("x"), Cancellation);
 
-        IReadOnlyList<RemoveResult> removed = await On("b").RemoveManyAsync([.. keys, keys[0]], Cancellation);
+        IReadOnlyList<BatchRemoveResult> removed = await On("b").RemoveManyAsync([.. keys, keys[0]], Cancellation);
 
         removed.Select(result => result.Key).ShouldBe([.. keys, keys[0]]);
         removed.ShouldAllBe(result => result.Error == null);
@@ -233,7 +233,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         _cluster.Transport.BeforeDelivery = (member, _) =>
             member.Name == "b" ? throw new IOException("no answer") : ValueTask.CompletedTask;
 
-        IReadOnlyList<RemoveResult> removed = await On("a").RemoveManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchRemoveResult> removed = await On("a").RemoveManyAsync(keys, Cancellation);
 
         removed.ShouldAllBe(result => (result.Error == null) == (_cluster["a"].OwnerOf(result.Key).Name != "b"));
     }

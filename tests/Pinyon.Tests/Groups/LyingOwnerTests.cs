@@ -139,7 +139,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         int place = 0;
         Answer(_ => Moved($"stranger{++place}"));
 
-        IReadOnlyList<CacheResult> found = await _cluster.On('b').GetManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await _cluster.On('b').GetManyAsync(keys, Cancellation);
 
         Enumerable.Range(1, 200).Sum(i => Calls($"stranger{i}")).ShouldBe(64);
         found.Select(result => result.Error!.Failure).Distinct()

@@ -274,7 +274,7 @@ public sealed class HandoffFaultTests
     {
         foreach (char name in names)
         {
-            IReadOnlyList<CacheResult> found = await cluster.On(name).GetManyAsync(
+            IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
                 [.. Enumerable.Range(0, Count).Select(KeyAt)], Cancellation);
             found.Count(result => result.Entry is null).ShouldBe(0, $"missing through {name}");
         }

@@ -62,7 +62,7 @@ public sealed class ReplicaFillTests
 
         foreach (CacheKey[] some in keys.Chunk(1_000))
         {
-            IReadOnlyList<CacheResult> found = await cluster.On('b').GetManyAsync(
+            IReadOnlyList<BatchGetResult> found = await cluster.On('b').GetManyAsync(
                 some, TestContext.Current.CancellationToken);
             found.Count(result => result.Entry is null).ShouldBe(0);
         }
@@ -78,7 +78,7 @@ public sealed class ReplicaFillTests
 
     private static async Task ShouldHaveAllAsync(ChangingCluster cluster, char name)
     {
-        IReadOnlyList<CacheResult> found = await cluster.On(name).GetManyAsync(
+        IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
             [.. Enumerable.Range(0, Count).Select(i => new CacheKey($"entry-{i}"))],
             TestContext.Current.CancellationToken);
         found.Where(result => result.Entry is null).Select(result => result.Key).ShouldBeEmpty($"through {name}");

@@ -348,7 +348,7 @@ public sealed class ReplicaRecoveryTests
     {
         foreach (char name in names)
         {
-            IReadOnlyList<CacheResult> found = await cluster.On(name).GetManyAsync(
+            IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
                 [.. written.Keys], TestContext.Current.CancellationToken);
             string[] faults = [.. found
                 .Where(result => ChangingCluster.TextOf(result.Entry) != written[result.Key])

@@ -291,7 +291,7 @@ public sealed class SlotHandoffTests
 
     private static async Task ShouldHaveAllAsync(ChangingCluster cluster, char name)
     {
-        IReadOnlyList<CacheResult> found = await cluster.On(name).GetManyAsync(
+        IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
             [.. Enumerable.Range(0, Count).Select(KeyAt)], TestContext.Current.CancellationToken);
         string[] faults = [.. found
             .Where(result => result.Entry is null)

@@ -31,7 +31,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     [Fact]
     public async Task GetMany_OfMissingKeys_IsOneBatchAtEachOwner()
     {
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(Keys, Cancellation);
 
         found.Select(result => ScriptedLoader.TextOf(result.Entry)).ShouldBe(Keys.Select(key => $"of {key}"));
         _batches.Count.ShouldBe(3);
@@ -52,7 +52,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     {
         await On('a').SetAsync(Keys[3], new CacheValue("set"u8.ToArray()), Cancellation);
 
-        IReadOnlyList<CacheResult> found = await On('b').GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('b').GetManyAsync(Keys, Cancellation);
 
         ScriptedLoader.TextOf(found[3].Entry).ShouldBe("set");
         _batches.Sum(batch => batch.Length).ShouldBe(Keys.Length - 1);
@@ -69,7 +69,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
             _ => ScriptedLoader.Text("nut"),
         };
 
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(Keys, Cancellation);
 
         (found[1].Error!.Failure, found[1].Error!.Message).ShouldBe((CacheFailure.LoadFailed, "no luck"));
         (found[2].Entry, found[2].Error).ShouldBe((null, null));
@@ -88,7 +88,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
             BatchLoader = (keys, _, _) => ValueTask.FromResult<IReadOnlyList<LoadResult>>([LoadResult.NotFound]),
         });
 
-        IReadOnlyList<CacheResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
 
         found.ShouldAllBe(result => result.Error!.Failure == CacheFailure.LoadFailed);
         found[0].Error!.Message.ShouldStartWith("The loader brought 1 results for ");
@@ -102,7 +102,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         Task<CacheEntry?> alone = On('b').GetAsync(Keys[0], Cancellation).AsTask();
         await _single.WhenCalledAsync(Cancellation);
 
-        Task<IReadOnlyList<CacheResult>> many = On('a').GetManyAsync(Keys, Cancellation).AsTask();
+        Task<IReadOnlyList<BatchGetResult>> many = On('a').GetManyAsync(Keys, Cancellation).AsTask();
         _single.Release(ScriptedLoader.Text("alone"));
 
         ScriptedLoader.TextOf(await alone).ShouldBe("alone");
@@ -114,7 +114,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     [Fact]
     public async Task GetMany_OfOneKeyTwice_LoadsItOnce()
     {
-        IReadOnlyList<CacheResult> found = await On('a').GetManyAsync([Keys[0], Keys[1], Keys[0]], Cancellation);
+        IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync([Keys[0], Keys[1], Keys[0]], Cancellation);
 
         found.ShouldAllBe(result => result.Entry != null);
         (_batches.Sum(batch => batch.Length) + _single.Calls.Count).ShouldBe(2);
@@ -129,7 +129,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         };
         await using var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = loader.LoadAsync });
 
-        IReadOnlyList<CacheResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
 
         found.Select(result => Encoding.UTF8.GetString(result.Entry!.Value.Value.Span))
             .ShouldBe(Keys.Select(key => $"of {key}"));

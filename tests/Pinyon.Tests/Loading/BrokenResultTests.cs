@@ -33,7 +33,7 @@ public sealed class BrokenResultTests
         };
         Group group = cluster.Start("a", [TestCluster.MemberNamed("a")]).Group(PinyonNodeOptions.DefaultGroup);
 
-        IReadOnlyList<CacheResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
+        IReadOnlyList<BatchGetResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
             .WaitAsync(ScriptedLoader.Patience, Cancellation);
 
         (found[0].Error!.Failure, found[0].Error!.Message).ShouldBe((CacheFailure.LoadFailed, "The memory is gone."));
@@ -120,7 +120,7 @@ public sealed class BrokenResultTests
         };
         Group group = cluster.Start("a", [TestCluster.MemberNamed("a")]).Group(PinyonNodeOptions.DefaultGroup);
 
-        IReadOnlyList<CacheResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
+        IReadOnlyList<BatchGetResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
             .WaitAsync(ScriptedLoader.Patience, Cancellation);
 
         found.Select(result => result.Error?.Failure).ShouldAllBe(failure => failure == CacheFailure.LoadFailed);

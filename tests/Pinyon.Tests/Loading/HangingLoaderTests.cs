@@ -102,7 +102,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             ? new ValueTask<LoadResult>(new TaskCompletionSource<LoadResult>().Task)
             : ValueTask.FromResult(ScriptedLoader.Text("nut"));
         char asking = "abc".First(node => cluster["a"].OwnerOf("{t}").Name != $"{node}");
-        Task<IReadOnlyList<CacheResult>> asked = cluster[$"{asking}"].Group("default")
+        Task<IReadOnlyList<BatchGetResult>> asked = cluster[$"{asking}"].Group("default")
             .GetManyAsync(["{t}1", "{t}hangs", "{t}2"], Cancellation).AsTask();
         for (int i = 0; i < 3; i++)
         {
@@ -118,7 +118,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
         // Existing keys are answered before the caller gives up.
         cluster.Time.Advance(TimeSpan.FromSeconds(2.95));
 
-        IReadOnlyList<CacheResult> found = await asked;
+        IReadOnlyList<BatchGetResult> found = await asked;
         ScriptedLoader.TextOf(found[0].Entry).ShouldBe("nut");
         found[1].Error!.Failure.ShouldBe(CacheFailure.TimedOut);
         ScriptedLoader.TextOf(found[2].Entry).ShouldBe("nut");

@@ -101,7 +101,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
         CacheKey key = TestCluster.KeysOf(cluster["d"], "c").First(key =>
             cluster["c"].OwnerOf(key).Name == "b" && cluster["b"].OwnerOf(key).Name == "x");
 
-        IReadOnlyList<CacheResult> found = await cluster["d"].Group("default").GetManyAsync([key], Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["d"].Group("default").GetManyAsync([key], Cancellation);
         ScriptedLoader.TextOf(found[0].Entry).ShouldBe("loaded");
 
         ScriptedLoader.TextOf(await cluster["d"].Group("default").GetAsync(key, Cancellation)).ShouldBe("loaded");

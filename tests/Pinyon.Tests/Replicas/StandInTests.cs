@@ -65,7 +65,7 @@ public sealed class StandInTests : IAsyncDisposable
 
         foreach (string node in (string[])["a", "c"])
         {
-            IReadOnlyList<CacheResult> read = await _plain.On(node).GetManyAsync(keys, Cancellation);
+            IReadOnlyList<BatchGetResult> read = await _plain.On(node).GetManyAsync(keys, Cancellation);
 
             read.ShouldAllBe(result => result.Error == null && result.Entry != null);
         }
@@ -94,7 +94,7 @@ public sealed class StandInTests : IAsyncDisposable
         CacheKey[] keys = [.. Enumerable.Range(0, 20).Select(i => new CacheKey($"key-{i}"))];
         _cluster.Set("b", InProcessLink.Refused);
 
-        IReadOnlyList<CacheResult> read = await _cluster.On("a").GetManyAsync(keys, Cancellation);
+        IReadOnlyList<BatchGetResult> read = await _cluster.On("a").GetManyAsync(keys, Cancellation);
 
         read.ShouldAllBe(result => result.Error == null && result.Entry != null);
         _loader.Calls.Count.ShouldBe(20);

@@ -56,7 +56,7 @@ internal static class Replies
         string reason = ReasonOf(keys.Failed[0].Error!.Failure);
         writer.WriteString("error", $"{keys.Failed.Count} of {keys.Count} keys were not stored. {reason}");
         writer.WriteStartArray("keys");
-        foreach (CacheResult key in keys.Failed.Take(NamedKeys))
+        foreach (BatchSetResult key in keys.Failed.Take(NamedKeys))
         {
             writer.WriteRawValue(JsonText.Quote(key.Key.Bytes.Span), skipInputValidation: true);
         }

@@ -1,4 +1,4 @@
-namespace Pinyon.Peering;
+namespace Pinyon;
 
 /// <summary>The PEM files of a member's certificate.</summary>
 /// <param name="Certificate">The certificate, followed by those between it and the CA, if there are any.</param>

@@ -1,10 +1,9 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore;
 using Pinyon.Testing;
 
-namespace Pinyon.Caching11.Tests;
+namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>The members of version 11, in a process that has that version.</summary>
+/// <summary>Tests the members that version 11 of the caching abstractions adds to HybridCache.</summary>
 public sealed class EntryContextTests
 {
     [Fact]
@@ -21,22 +20,20 @@ public sealed class EntryContextTests
         (await other.TryGetAsync<string>("key-1")).Found.ShouldBeFalse();
     });
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Removal_DuringAFactoryWithAContext_IsUndoneOnlyByTheBaseVersion(bool isOverridden) => Run(
+    [Fact]
+    public void Removal_DuringAFactoryWithAStandardContext_IsNotUndone() => Run(
         (cluster, one, other) => cluster.InRealTimeAsync(async () =>
         {
-            await one.GetOrCreateAsync("key", async (context, token) =>
+            HybridCache standard = one;
+            await standard.GetOrCreateAsync("key", async (HybridCacheEntryContext context, CancellationToken token) =>
             {
                 context.Expiration = TimeSpan.FromHours(1);
                 await other.RemoveAsync("key", token);
                 return "old";
             });
 
-            (await other.TryGetAsync<string>("key")).Found.ShouldBe(!isOverridden);
-        }),
-        isOverridden);
+            (await other.TryGetAsync<string>("key")).Found.ShouldBeFalse();
+        }));
 
     [Fact]
     public void LocalSize_AboveWhatTheFirstLevelTakes_LeavesTheObjectToTheCluster() => Run(async (_, one, _) =>
@@ -55,9 +52,10 @@ public sealed class EntryContextTests
         (await one.GetOrCreateAsync("key", (context, _) => ValueTask.FromResult(context.HasStaleValue)))
             .ShouldBeFalse());
 
-    private static void Run(Func<VirtualCluster, HybridCache, HybridCache, Task> test, bool isOverridden = true) =>
+    private static void Run(Func<VirtualCluster, PinyonHybridCache, PinyonHybridCache, Task> test) =>
         VirtualCluster.Run(
             2,
-            pinyon => (isOverridden ? pinyon.UseCaching11() : pinyon).AddHybridCache(),
-            cluster => test(cluster, cluster.Nodes[0].Get<HybridCache>(), cluster.Nodes[1].Get<HybridCache>()));
+            pinyon => pinyon.AddHybridCache(),
+            cluster => test(
+                cluster, cluster.Nodes[0].Get<PinyonHybridCache>(), cluster.Nodes[1].Get<PinyonHybridCache>()));
 }

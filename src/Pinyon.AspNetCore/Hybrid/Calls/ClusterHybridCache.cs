@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -12,8 +11,7 @@ using Pinyon.Observation;
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>A <see cref="HybridCache"/> whose second level is the cluster. Hits end here.</summary>
-[SuppressMessage("Design", "MA0053", Justification = "Pinyon.Caching11 overrides what version 11 has added.")]
-internal class PinyonHybridCache : HybridCache, IDisposable
+internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
     /// <summary>Removals of one call that are under way at a time.</summary>
     private const int MostRemovals = 64;
@@ -29,14 +27,13 @@ internal class PinyonHybridCache : HybridCache, IDisposable
     private readonly HybridWrites _writes;
     private readonly ITimer _sweep;
 
-    public PinyonHybridCache(Group group, PinyonHybridCacheOptions options, IServiceProvider services)
+    public ClusterHybridCache(Group group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
         SecondLevel second = group.AsSecondLevel();
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeMeter.Name);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEvents(
             group.Name, second.Counters, options, meter, new QuietLogger(logger), second.Node.Time);
-        if (PinyonEntryOptions.IsVersion11 && GetType() == typeof(PinyonHybridCache)) _events.NeedsCaching11();
         _first = new FirstLevel(options, _events);
         _rules = new CallRules(options, _events);
         _time = new CoarseTime(second.Node.Time, second.Node.TimeProvider);
@@ -48,9 +45,6 @@ internal class PinyonHybridCache : HybridCache, IDisposable
         using AsyncFlowControl ofNoRequest = ExecutionContext.SuppressFlow();
         _sweep = parts.Time.CreateTimer(_ => Sweep(levels.Now), state: null, SweepInterval, SweepInterval);
     }
-
-    /// <summary>The service that makes caches.</summary>
-    public delegate HybridCache Maker(Group group, PinyonHybridCacheOptions options, IServiceProvider services);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -74,7 +68,18 @@ internal class PinyonHybridCache : HybridCache, IDisposable
             ? new(value)
             : MissAsync(key.ToString(), Bind(state, factory), options, tags, cancellationToken);
 
-    public ValueTask<T> GetWithContextAsync<TState, T>(
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+        string key,
+        TState state,
+        Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default) =>
+        TryHit(_first.Find(key), options, tags, out T value, cancellationToken)
+            ? new(value)
+            : MissAsync(key, Bind(state, factory), options, tags, cancellationToken);
+
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
         ReadOnlySpan<char> key,
         TState state,
         Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
@@ -85,8 +90,9 @@ internal class PinyonHybridCache : HybridCache, IDisposable
             ? new(value)
             : MissAsync(key.ToString(), Bind(state, factory), options, tags, cancellationToken);
 
-    public ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
-        string key, HybridCacheEntryOptions? options, CancellationToken cancellationToken) =>
+    public override ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
+        string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default)
+        where T : default =>
         TryHit(_first.Find(key), options, tags: null, out T value, cancellationToken) ? new((true, value))
         : Begin(key, options, null, cancellationToken) is { } call ? _reads.TryGetAsync<T>(call, cancellationToken)
         : default;
@@ -117,17 +123,22 @@ internal class PinyonHybridCache : HybridCache, IDisposable
         IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
         RemoveEachAsync(tags, tag => RemoveByTagAsync(tag, cancellationToken));
 
-    public ValueTask ExpireAsync(string key, CancellationToken cancellationToken) =>
+    public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         Begin(key, null, null, cancellationToken) is { } call ? _writes.ExpireAsync(call, cancellationToken) : default;
 
-    public ValueTask ExpireAllAsync(CancellationToken cancellationToken)
+    public override ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default)
     {
+        if (!allowFailSafe) return RemoveByTagAsync(HybridWrites.EveryTag, cancellationToken);
+
         ThrowIfEnded(cancellationToken);
         return _writes.ExpireAllAsync(cancellationToken);
     }
 
     public void Dispose()
     {
+        // The container disposes this instance once for each service type under which it was resolved.
+        if (_disposed.IsCancellationRequested) return;
+
         _sweep.Dispose();
         _first.Close();
         _disposed.Cancel();

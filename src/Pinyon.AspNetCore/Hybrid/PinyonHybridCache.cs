@@ -1,0 +1,146 @@
+using Microsoft.Extensions.Caching.Hybrid;
+
+namespace Pinyon.AspNetCore.Hybrid;
+
+/// <summary>
+/// A <see cref="HybridCache"/> with Pinyon's additional operations: lookups without a factory, expiration, clearing,
+/// and factories that receive a <see cref="PinyonEntryContext"/>.
+/// </summary>
+/// <remarks>
+/// <c>AddHybridCache</c> and <c>AddKeyedHybridCache</c> register this type, and <see cref="HybridCache"/> resolves to
+/// the same instance. Derive from this class to write a decorator or a test double. Only the abstract members need an
+/// implementation, because all other overloads call them.
+/// </remarks>
+/// <example>
+/// <code>
+/// builder.AddPinyon().AddHybridCache();
+/// app.MapGet("/prices/{id}", async (string id, PinyonHybridCache cache) =>
+/// {
+///     (bool found, decimal price) = await cache.TryGetAsync&lt;decimal&gt;($"price:{id}");
+///     return found ? Results.Ok(price) : Results.NotFound();
+/// });
+/// </code>
+/// </example>
+public abstract class PinyonHybridCache : HybridCache
+{
+    /// <summary>
+    /// Returns the cached value of a key. On a miss, runs <paramref name="factory"/> once in the cluster and caches its
+    /// result. The factory can change the entry's options through its <see cref="PinyonEntryContext"/>.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="state">An argument for the factory, which avoids allocating a closure on every hit.</param>
+    /// <param name="factory">Creates the value on a miss.</param>
+    /// <param name="options">The options of the entry. A <see cref="PinyonEntryOptions"/> is also accepted.</param>
+    /// <param name="tags">The tags to store with a new entry.</param>
+    /// <param name="cancellationToken">Cancels this caller's wait.</param>
+    public abstract ValueTask<T> GetOrCreateAsync<TState, T>(
+        string key,
+        TState state,
+        Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default);
+
+    /// <summary>
+    /// Returns the cached value of a key that is given as a span, or runs <paramref name="factory"/> on a miss.
+    /// Pinyon's implementation allocates no string for an L1 hit.
+    /// </summary>
+    public virtual ValueTask<T> GetOrCreateAsync<TState, T>(
+        ReadOnlySpan<char> key,
+        TState state,
+        Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default) =>
+        GetOrCreateAsync(key.ToString(), state, factory, options, tags, cancellationToken);
+
+    /// <summary>
+    /// Returns the cached value of a key. On a miss, runs <paramref name="factory"/> once in the cluster and caches its
+    /// result. The factory can change the entry's options through its <see cref="PinyonEntryContext"/>.
+    /// </summary>
+    /// <example>
+    /// <code>
+    /// Token token = await cache.GetOrCreateAsync("token", async (context, cancellationToken) =>
+    /// {
+    ///     Token issued = await issuer.IssueAsync(cancellationToken);
+    ///     context.Expiration = issued.Lifetime;
+    ///     return issued;
+    /// });
+    /// </code>
+    /// </example>
+    public ValueTask<T> GetOrCreateAsync<T>(
+        string key,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default) =>
+        GetOrCreateAsync(
+            key, factory, static (create, context, token) => create(context, token), options, tags, cancellationToken);
+
+    // The base implementations of the next two overloads run the factory and then call SetAsync, which would undo a
+    // removal that happened in between. These overrides store the value as part of the load instead.
+
+    /// <inheritdoc/>
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+        string key,
+        TState state,
+        Func<TState, HybridCacheEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default) =>
+        GetOrCreateAsync(key, (state, factory), RunStandardFactoryAsync, options, tags, cancellationToken);
+
+    /// <inheritdoc/>
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+        ReadOnlySpan<char> key,
+        TState state,
+        Func<TState, HybridCacheEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default) =>
+        GetOrCreateAsync(key, (state, factory), RunStandardFactoryAsync, options, tags, cancellationToken);
+
+    /// <summary>Returns the cached value of a key without running a factory or waiting for a running load.</summary>
+    /// <returns>Whether a value is cached, and the value. A cached null counts as found.</returns>
+    public abstract ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
+        string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>
+    /// Expires an entry on all instances, so that the next read runs the factory. Unlike a removal, this retains the
+    /// value for fail-safe.
+    /// </summary>
+    /// <exception cref="CacheException">The request failed, and the entry may still be valid.</exception>
+    public abstract ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default);
+
+    /// <summary>Invalidates all entries on all instances, in a time that does not depend on their number.</summary>
+    /// <param name="allowFailSafe">
+    /// True to expire the entries and retain their values for fail-safe. False to remove the entries.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="CacheException">Some members did not acknowledge. The message names those members.</exception>
+    public abstract ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default);
+
+    /// <summary>
+    /// Runs a factory that expects a <see cref="HybridCacheEntryContext"/>, and copies the options that the factory
+    /// chose into <paramref name="context"/>.
+    /// </summary>
+    private static async ValueTask<T> RunStandardFactoryAsync<TState, T>(
+        (TState State, Func<TState, HybridCacheEntryContext, CancellationToken, ValueTask<T>> Factory) call,
+        PinyonEntryContext context,
+        CancellationToken cancellationToken)
+    {
+        var standard = new HybridCacheEntryContext(new HybridCacheEntryOptions
+        {
+            Expiration = context.Expiration,
+            LocalCacheExpiration = context.LocalCacheExpiration,
+            Flags = context.Flags,
+            LocalSize = context.LocalSize,
+        });
+        T value = await call.Factory(call.State, standard, cancellationToken);
+        context.Expiration = standard.Expiration;
+        context.LocalCacheExpiration = standard.LocalCacheExpiration;
+        context.Flags = standard.Flags;
+        context.LocalSize = standard.LocalSize;
+        return value;
+    }
+}
