@@ -1,5 +1,4 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Peering;
 
 namespace Pinyon.Benchmarks;

@@ -1,7 +1,7 @@
+using Pinyon;
 using Pinyon.Benchmarks;
 using Pinyon.Benchmarks.Cluster;
 using Pinyon.Store;
-using Pinyon.Store.Eviction;
 
 switch (args.FirstOrDefault())
 {

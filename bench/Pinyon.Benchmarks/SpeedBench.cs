@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Pinyon.Store;
-using Pinyon.Store.Eviction;
 
 namespace Pinyon.Benchmarks;
 

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Pinyon.AspNetCore;
 
 namespace Pinyon.HybridBench;
 

@@ -1,6 +1,6 @@
 using Google.Protobuf.WellKnownTypes;
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore;
+using Pinyon;
 using Prices;
 
 // A minimal API with HybridCache. What one instance changes or removes, no other one returns any more.

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using Pinyon;
-using Pinyon.AspNetCore;
 
 namespace ProductPage;
 

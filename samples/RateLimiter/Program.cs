@@ -1,5 +1,4 @@
 using Pinyon;
-using Pinyon.AspNetCore;
 
 var builder = WebApplication.CreateBuilder(args);
 builder.AddPinyon().AddGroup("limits");

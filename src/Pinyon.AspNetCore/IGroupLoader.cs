@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>A service that gets the values of a group's missing keys; <see cref="Loader"/> says how it is called.
 /// </summary>

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>A node among the services of an application, to be configured further.</summary>
 public sealed class PinyonBuilder

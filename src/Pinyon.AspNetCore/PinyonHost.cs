@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Runs one cluster member in a program that does not use the .NET generic host.</summary>
 /// <remarks>

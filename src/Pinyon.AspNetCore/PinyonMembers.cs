@@ -1,7 +1,6 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Says in one line where the members come from.</summary>
 /// <remarks>An address that cannot be read is reported with all other faults when the host starts.</remarks>

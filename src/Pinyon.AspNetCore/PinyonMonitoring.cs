@@ -11,7 +11,7 @@ using Pinyon.AspNetCore.Dashboard;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Monitoring;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Health, metrics and the dashboard of a node. None of them does any work until it is asked.</summary>
 public static class PinyonMonitoring

@@ -4,12 +4,10 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
-using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.AspNetCore.Typed;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Adds caches of objects to a node: <see cref="HybridCache"/>, typed groups, and their serializers.</summary>
 public static class PinyonObjects

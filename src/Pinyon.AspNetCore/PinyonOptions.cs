@@ -1,14 +1,13 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Directories;
-using Pinyon.AspNetCore.Hybrid;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Peering;
 using Pinyon.Peers;
 using Pinyon.Text;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>What a node of this application is. As it comes, it is a cluster of one with the group <c>default</c>.
 /// </summary>

@@ -6,7 +6,7 @@ using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Peering;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Makes nodes services of an application.</summary>
 public static class PinyonServices

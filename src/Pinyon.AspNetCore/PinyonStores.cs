@@ -3,7 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Distributed;
 
-namespace Pinyon.AspNetCore;
+namespace Pinyon;
 
 /// <summary>Makes the cluster the store behind the caching interfaces of .NET.</summary>
 public static class PinyonStores

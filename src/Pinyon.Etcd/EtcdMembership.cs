@@ -14,7 +14,7 @@ namespace Pinyon.Etcd;
 /// It begins with this member alone and never waits for etcd. While etcd cannot be reached, the members stay as they
 /// are.
 /// </remarks>
-public sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
+internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
 {
     // Two loops, each with a connection of its own to one of etcd's members, and with the next one after a failure:
     //

@@ -1,7 +1,7 @@
 namespace Pinyon.Etcd;
 
 /// <summary>Where etcd is, and how members use it.</summary>
-public sealed record EtcdOptions
+internal sealed record EtcdOptions
 {
     /// <summary>The addresses of etcd's members, such as <c>http://10.0.0.5:2379</c>; any one that answers is enough.
     /// </summary>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Google.Protobuf;
-using Pinyon.Membership;
 
 namespace Pinyon.Etcd;
 

@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Etcd;
 
 /// <summary>What etcd keeps of a member.</summary>

@@ -1,6 +1,6 @@
-using Pinyon.AspNetCore;
+using Pinyon.Etcd;
 
-namespace Pinyon.Etcd;
+namespace Pinyon;
 
 /// <summary>Makes etcd the source of an application's members.</summary>
 public static class PinyonEtcd

@@ -1,8 +1,9 @@
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FusionCache;
 using ZiggyCreatures.Caching.Fusion;
 
-namespace Pinyon.FusionCache;
+namespace Pinyon;
 
 /// <summary>Lets FusionCache use the application's own cluster.</summary>
 public static class PinyonFusionCache

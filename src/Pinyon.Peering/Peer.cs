@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Lanes;

@@ -12,7 +12,7 @@ namespace Pinyon.Peering;
 /// <remarks>
 /// Its files are read every second, and new connections use what they contain; those that are open stay open.
 /// </remarks>
-public sealed class PeerIdentity : IDisposable
+internal sealed class PeerIdentity : IDisposable
 {
     /// <summary>The longest file. Some devices have no end, and the files are read every second.</summary>
     private const int MaxFileBytes = 1 << 20;

@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Observation;
 using Pinyon.Peering.Bulk;
@@ -23,7 +22,7 @@ namespace Pinyon.Peering;
 /// peer service, whatever protocol it speaks; the application keeps the addresses, limits and middleware that it has;
 /// and a process without a web server can be a member too.
 /// </remarks>
-public sealed class PeerServer : IAsyncDisposable
+internal sealed class PeerServer : IAsyncDisposable
 {
     // Windows of 1 MB a stream and 8 MB a connection let one large value travel without stops and a thousand small
     // requests share a connection; more would raise what a peer can make this node hold before anything reads it.

@@ -20,7 +20,7 @@ namespace Pinyon.Peering;
 /// answer, so a frozen or cut-off peer fails its calls within one and a half seconds, whatever their own deadlines
 /// (R6).
 /// </remarks>
-public sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
+internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
 {
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 

@@ -1,7 +1,7 @@
 namespace Pinyon.Peering;
 
 /// <summary>How a member talks to its peers.</summary>
-public sealed record PeeringOptions
+internal sealed record PeeringOptions
 {
     /// <summary>
     /// How long a TCP connection to a peer may take to be established; at most a day, default 1 s. Higher tolerates

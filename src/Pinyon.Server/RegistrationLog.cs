@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Options;
-using Pinyon.Membership;
 using Pinyon.Store;
 
 namespace Pinyon.Server;

@@ -1,7 +1,7 @@
 namespace Pinyon.Store;
 
 /// <summary>What must hold of the entry in place for an operation to happen. An expired entry is absent.</summary>
-public enum Condition : byte
+internal enum Condition : byte
 {
     /// <summary>Nothing.</summary>
     Always,

@@ -1,7 +1,7 @@
 namespace Pinyon.Store;
 
 /// <summary>Whether a draft could be begun.</summary>
-public enum DraftStatus : byte
+internal enum DraftStatus : byte
 {
     /// <summary>There is a draft.</summary>
     Begun,

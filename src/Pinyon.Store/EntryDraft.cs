@@ -8,7 +8,7 @@ namespace Pinyon.Store;
 /// <see cref="EntryStore.Write(EntryDraft, in WriteOptions, long)"/>. One that is not written must be disposed, or its
 /// memory is missing from the store for good.
 /// </remarks>
-public sealed class EntryDraft : IDisposable
+internal sealed class EntryDraft : IDisposable
 {
     private readonly byte[] _key;
     private readonly ulong _hash;

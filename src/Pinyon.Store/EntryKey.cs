@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Pinyon.Store;
 
 /// <summary>A key and its hash, computed once and carried through everything that asks for it.</summary>
-public readonly ref struct EntryKey
+internal readonly ref struct EntryKey
 {
     /// <summary>The greatest length of a key in bytes.</summary>
     public const int MaxLength = 65_535;

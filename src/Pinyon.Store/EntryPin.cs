@@ -4,7 +4,7 @@ namespace Pinyon.Store;
 
 /// <summary>A value that is read where it lies, in pieces. It stays as it was, whatever happens to its entry.</summary>
 /// <remarks>Dispose it soon: its memory cannot be used for anything else before.</remarks>
-public sealed class EntryPin : IDisposable
+internal sealed class EntryPin : IDisposable
 {
     private readonly PieceMemory[] _pieces;
     private readonly uint _entry;

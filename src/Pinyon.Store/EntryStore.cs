@@ -10,7 +10,7 @@ namespace Pinyon.Store;
 /// The store has no clock: callers pass <c>now</c>, milliseconds of one monotonic clock, not negative. An expired
 /// entry is absent for every operation. No caller's code runs under a lock.
 /// </remarks>
-public sealed class EntryStore : IDisposable
+internal sealed class EntryStore : IDisposable
 {
     // A key belongs to the shard that the top bits of its hash name, and within it to the interval that the next bits
     // name. All intervals of all shards therefore lie in the order of the hash, and a position in hash space is a

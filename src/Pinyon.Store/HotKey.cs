@@ -6,4 +6,4 @@ namespace Pinyon.Store;
 /// <param name="Key">A copy of its bytes.</param>
 /// <param name="ReadsPerSecond">How often it was read of late: reads count half as much every ten seconds.</param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct HotKey(ReadOnlyMemory<byte> Key, double ReadsPerSecond);
+internal readonly record struct HotKey(ReadOnlyMemory<byte> Key, double ReadsPerSecond);

@@ -5,7 +5,7 @@ namespace Pinyon.Store;
 /// Called under the lock of the part of the store that is scanned: it must depend on its arguments alone, be quick,
 /// throw nothing, and not call the store. A struct makes the scan free of allocation.
 /// </remarks>
-public interface IEntryFilter
+internal interface IEntryFilter
 {
     /// <summary>Whether an entry is wanted.</summary>
     /// <param name="key">The whole key; lasts as long as this call.</param>

@@ -5,7 +5,7 @@ namespace Pinyon.Store;
 /// Length and version come before the bytes, so that a length prefix or an entity tag can be written straight in front
 /// of them. A struct or a ref struct makes the read free of allocation.
 /// </remarks>
-public interface IEntrySink
+internal interface IEntrySink
 {
     /// <summary>
     /// Whether a place that is too short for the whole value is meant: the first bytes of the value are copied then.

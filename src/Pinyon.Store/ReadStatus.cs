@@ -1,7 +1,7 @@
 namespace Pinyon.Store;
 
 /// <summary>What a read found.</summary>
-public enum ReadStatus : byte
+internal enum ReadStatus : byte
 {
     /// <summary>No entry, or an expired one; the sink was not called.</summary>
     NotFound,

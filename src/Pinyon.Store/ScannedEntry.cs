@@ -3,7 +3,7 @@ namespace Pinyon.Store;
 /// <summary>
 /// An entry that a scan has met: a copy of its key and of what was known of it, and its value on demand.
 /// </summary>
-public readonly ref struct ScannedEntry
+internal readonly ref struct ScannedEntry
 {
     /// <summary>The longest value that <see cref="TryReadValue"/> copies: 64 KiB.</summary>
     public const int MaxCopiedValue = 64 << 10;

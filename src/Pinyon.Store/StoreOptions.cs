@@ -4,7 +4,7 @@ using Pinyon.Store.Eviction;
 namespace Pinyon.Store;
 
 /// <summary>How large a store may become. Checked as a whole: <see cref="Validate"/> names every fault.</summary>
-public sealed record StoreOptions
+internal sealed record StoreOptions
 {
     /// <summary>The smallest budget, below which there would be more frame than picture: 64 KiB.</summary>
     public const long MinBudgetBytes = 64 << 10;

@@ -9,7 +9,7 @@ namespace Pinyon.Store;
 /// they are met or reclaimed.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct StoreStatistics
+internal readonly record struct StoreStatistics
 {
     /// <summary>Entries stored now.</summary>
     public long Entries { get; init; }

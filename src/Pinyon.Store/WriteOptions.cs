@@ -16,7 +16,7 @@ namespace Pinyon.Store;
 /// all removals below this version.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct WriteOptions(
+internal readonly record struct WriteOptions(
     ulong Version,
     uint Flags = 0,
     long ExpiresAt = 0,

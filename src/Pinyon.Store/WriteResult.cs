@@ -9,4 +9,4 @@ namespace Pinyon.Store;
 /// <see cref="Condition.IfNewer"/> may be that of a tombstone or a floor; 0 if there is no entry.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct WriteResult(WriteStatus Status, ulong CurrentVersion);
+internal readonly record struct WriteResult(WriteStatus Status, ulong CurrentVersion);

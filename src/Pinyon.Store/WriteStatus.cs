@@ -1,7 +1,7 @@
 namespace Pinyon.Store;
 
 /// <summary>How a write, a removal or a change of expiry ended.</summary>
-public enum WriteStatus : byte
+internal enum WriteStatus : byte
 {
     /// <summary>The value, or the new expiry, is in force.</summary>
     Stored,

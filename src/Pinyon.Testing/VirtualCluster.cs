@@ -1,5 +1,3 @@
-using Pinyon.AspNetCore;
-using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

@@ -1,8 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
-using Pinyon.AspNetCore;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

@@ -1,4 +1,3 @@
-using Pinyon.Store.Eviction;
 using Pinyon.Text;
 
 namespace Pinyon;

@@ -7,7 +7,7 @@ namespace Pinyon;
 /// rejections since the node started.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct PortStatistics
+internal readonly record struct PortStatistics
 {
     /// <summary>The number of accepted connections that have not completed their handshake.</summary>
     public long Arriving { get; init; }

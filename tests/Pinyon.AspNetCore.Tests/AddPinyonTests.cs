@@ -3,8 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
-using Pinyon.Store.Eviction;
 
 namespace Pinyon.AspNetCore.Tests;
 

@@ -2,8 +2,6 @@ using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
-using Pinyon.Membership;
-using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Tests;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.TestKit.Processes;
 

@@ -9,7 +9,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Membership;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;

@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Pinyon.Membership;
 
 namespace Pinyon.Etcd.Tests;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Grpc.Core;
-using Pinyon.Membership;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Tests.Bulk;

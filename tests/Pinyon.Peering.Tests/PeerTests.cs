@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Tests.Hosting;

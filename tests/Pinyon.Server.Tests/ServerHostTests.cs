@@ -6,7 +6,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership;
 using Pinyon.Server.Tests.Configuration;
 using Pinyon.TestKit.Processes;
 

@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

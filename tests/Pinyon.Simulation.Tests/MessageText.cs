@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Cluster;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
 

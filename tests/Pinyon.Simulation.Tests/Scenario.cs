@@ -1,4 +1,3 @@
-using Pinyon.AspNetCore.Hybrid;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Testing.InProcess;

@@ -1,6 +1,4 @@
-using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.Groups;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Testing.InProcess;
 

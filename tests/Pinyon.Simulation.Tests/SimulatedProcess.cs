@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
 using Pinyon.Peers.Details;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;

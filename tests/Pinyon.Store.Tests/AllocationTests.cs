@@ -1,5 +1,3 @@
-using Pinyon.Store.Eviction;
-
 namespace Pinyon.Store.Tests;
 
 /// <summary>A full store does not allocate managed memory, with any eviction policy.</summary>

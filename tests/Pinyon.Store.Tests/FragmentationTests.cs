@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Pinyon.Store.Eviction;
 using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests;

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership;
-using Pinyon.Store.Eviction;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Groups;

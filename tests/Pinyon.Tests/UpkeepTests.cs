@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Observation;

@@ -3,8 +3,6 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.StackExchangeRedis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Pinyon.AspNetCore;
-using Pinyon.Membership;
 
 namespace Pinyon.Benchmarks.Cluster;
 

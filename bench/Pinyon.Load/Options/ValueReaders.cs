@@ -1,6 +1,5 @@
 using System.CommandLine.Parsing;
 using System.Globalization;
-using Pinyon.Membership;
 
 namespace Pinyon.Load.Options;
 

@@ -1,7 +1,6 @@
 using Pinyon.Load.Keys;
 using Pinyon.Load.Options;
 using Pinyon.Load.Values;
-using Pinyon.Membership;
 using Pinyon.Peering;
 
 namespace Pinyon.Load.Targets;

@@ -1,7 +1,6 @@
 using Pinyon.Load.Keys;
 using Pinyon.Load.Options;
 using Pinyon.Load.Values;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Peers;
 

@@ -1,5 +1,4 @@
 using System.Net;
-using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Configuration;
 

@@ -1,8 +1,5 @@
 using System.Net;
 using Microsoft.Extensions.Configuration;
-using Pinyon.AspNetCore.Hybrid;
-using Pinyon.Membership;
-using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Configuration;
 

@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Pinyon.Cluster;
-using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Routing;
 using Pinyon.Store;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Hosting;
-using Pinyon.Membership;
 using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Hosting;

@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>Something that happened in this instance of a <c>HybridCache</c>.</summary>
 /// <param name="Kind">What happened.</param>

@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>What can happen in a <c>HybridCache</c>. The metric <c>pinyon.hybrid.events</c> counts each.</summary>
 public enum HybridEventKind

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>Lets a factory decide how its value is cached, and ask its origin whether the last one still holds.
 /// </summary>

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
 
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>All that <see cref="HybridCacheEntryOptions"/> says, and more. Pass it wherever those are taken.</summary>
 /// <remarks>

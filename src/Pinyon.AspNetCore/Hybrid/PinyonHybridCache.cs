@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>
 /// A <see cref="HybridCache"/> with Pinyon's additional operations: lookups without a factory, expiration, clearing,

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Pinyon.AspNetCore.Hybrid;
+namespace Pinyon;
 
 /// <summary>The limits and defaults of one <c>HybridCache</c>.</summary>
 public sealed class PinyonHybridCacheOptions

@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Typed;
+namespace Pinyon;
 
 /// <summary>A service that gets the missing objects of a <see cref="TypedGroup{T}"/>, at their key's owner.</summary>
 /// <remarks>Each load gets its own scope. What it throws reaches all callers as a <see cref="CacheException"/>.

@@ -1,6 +1,6 @@
 using Pinyon.AspNetCore.Serialization;
 
-namespace Pinyon.AspNetCore.Typed;
+namespace Pinyon;
 
 /// <summary>A group whose values are objects of one type.</summary>
 /// <remarks>

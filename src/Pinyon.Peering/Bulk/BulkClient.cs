@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Security;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peering.Wire;
 using Pinyon.Peers;

@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 

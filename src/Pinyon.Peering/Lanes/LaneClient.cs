@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using Pinyon.Blocking;
-using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;
-using Pinyon.Store.Eviction;
 using static Pinyon.Server.Configuration.Sources.SettingReader;
 
 namespace Pinyon.Server.Configuration;

@@ -1,5 +1,3 @@
-using Pinyon.AspNetCore;
-using Pinyon.Peering;
 using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;

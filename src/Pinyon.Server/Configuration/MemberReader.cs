@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
 using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;
 using Pinyon.Server.Configuration.Values;

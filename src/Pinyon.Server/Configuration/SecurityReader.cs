@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Etcd;
-using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration.Sources;
 using Pinyon.Server.Configuration.Table;

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using Pinyon.AspNetCore;
 using Pinyon.Etcd;
-using Pinyon.Membership;
 using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Text;

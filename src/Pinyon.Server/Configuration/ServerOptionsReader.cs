@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.AspNetCore;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration.Groups;

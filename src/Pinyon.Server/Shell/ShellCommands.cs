@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Membership;
 
 namespace Pinyon.Server.Shell;
 

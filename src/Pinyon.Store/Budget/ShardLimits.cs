@@ -2,7 +2,6 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Store.Entries;
-using Pinyon.Store.Eviction;
 using Pinyon.Store.Expiration;
 using Pinyon.Store.Index;
 using Pinyon.Store.Observation;

@@ -3,7 +3,7 @@ using System.Collections.Frozen;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>The names of the policies, and how each is made.</summary>
-public static class EvictionPolicies
+internal static class EvictionPolicies
 {
     private static readonly (string Name, EvictionPolicyKind Kind)[] Table =
     [

@@ -1,4 +1,4 @@
-namespace Pinyon.Store.Eviction;
+namespace Pinyon;
 
 /// <summary>Which policy chooses what a full store evicts.</summary>
 public enum EvictionPolicyKind : byte

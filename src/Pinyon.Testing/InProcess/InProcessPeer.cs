@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Net.Sockets;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Frames;

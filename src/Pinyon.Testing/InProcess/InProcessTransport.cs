@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
 

@@ -1,6 +1,5 @@
 using Pinyon.Cluster.Leases;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Cluster.Floors;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers.Details;
 using Pinyon.Versions;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Pinyon.Cluster.Leases;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Observation;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Groups.Calls;
 using Pinyon.Groups.Owned;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 
 namespace Pinyon.Handoff;
 

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
 

@@ -1,4 +1,4 @@
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>A source in which this node takes part itself, and that is not only a list.</summary>
 /// <remarks>A host joins when the port of members is open, and leaves before it closes.</remarks>

@@ -1,7 +1,7 @@
 namespace Pinyon.Membership;
 
 /// <summary>Asks a member directly who it is, for sources that know an address or doubt that a member lives.</summary>
-public interface IMemberProbe
+internal interface IMemberProbe
 {
     /// <summary>Asks what listens at an address.</summary>
     /// <param name="address">Where peers reach it.</param>

@@ -1,4 +1,4 @@
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>A source of members: it publishes whole snapshots and never changes one that it has published.</summary>
 /// <remarks>

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Pinyon.Text;
 
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>An entry in the membership: who may own slots, and where it is reached.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>What a source of members believes of one of them, in the words of SWIM.</summary>
 public enum MemberState : byte

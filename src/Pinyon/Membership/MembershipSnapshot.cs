@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>Who the members are at one moment, in the order of their names. Immutable.</summary>
 public sealed class MembershipSnapshot

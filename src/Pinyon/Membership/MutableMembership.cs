@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>A list of members that the application itself changes, for example by a discovery of its own.</summary>
 /// <remarks>Several nodes of one process may share it. All members are thread-safe.</remarks>

@@ -1,4 +1,4 @@
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>Another node has this node's name, and answers. This one must not go on: both would own the same keys.
 /// </summary>

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Membership;
+namespace Pinyon;
 
 /// <summary>A fixed list of members, the same for as long as the process runs.</summary>
 /// <param name="members">The members, in any order, this node among them.</param>

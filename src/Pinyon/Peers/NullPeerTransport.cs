@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Peers;
 
 /// <summary>The transport of a node that is the only member of its cluster, and so never opens a connection.</summary>

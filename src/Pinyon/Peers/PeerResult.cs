@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Peers.Details;
 
 namespace Pinyon.Peers;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Numerics;
-using Pinyon.Membership;
 
 namespace Pinyon.Routing;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Membership;
 
 namespace Pinyon.Routing;
 

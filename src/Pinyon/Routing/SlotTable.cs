@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.Membership;
 
 namespace Pinyon.Routing;
 

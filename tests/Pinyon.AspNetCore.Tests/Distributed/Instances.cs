@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

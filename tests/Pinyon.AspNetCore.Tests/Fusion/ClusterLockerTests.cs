@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.FusionCache;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Locking.Distributed;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.FusionCache;
 using Pinyon.Peers;
 using ZiggyCreatures.Caching.Fusion;
 

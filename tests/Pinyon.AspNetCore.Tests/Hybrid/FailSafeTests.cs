@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

@@ -1,9 +1,6 @@
-using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Pinyon.AspNetCore.Hybrid;
-using Pinyon.AspNetCore.Typed;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

@@ -2,8 +2,6 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid;
-using Pinyon.AspNetCore.Typed;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;

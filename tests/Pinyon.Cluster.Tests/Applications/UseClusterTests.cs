@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Pinyon.AspNetCore;
 
 namespace Pinyon.Cluster.Tests.Applications;
 

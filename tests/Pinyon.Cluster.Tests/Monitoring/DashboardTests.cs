@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Playwright;
-using Pinyon.AspNetCore;
 using static Microsoft.Playwright.Assertions;
 
 namespace Pinyon.Cluster.Tests.Monitoring;

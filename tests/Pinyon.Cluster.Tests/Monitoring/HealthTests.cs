@@ -1,8 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Pinyon.AspNetCore;
-using Pinyon.Membership;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 

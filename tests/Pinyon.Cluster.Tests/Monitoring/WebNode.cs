@@ -2,7 +2,6 @@ using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.AspNetCore;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Membership;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;

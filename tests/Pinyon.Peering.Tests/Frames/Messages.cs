@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Peering.Frames;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;

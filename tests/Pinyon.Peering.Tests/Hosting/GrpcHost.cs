@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
-using Pinyon.Membership;
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;

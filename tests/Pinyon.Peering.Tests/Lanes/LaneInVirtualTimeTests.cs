@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Tests.Hosting;

@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Lanes.Sockets;

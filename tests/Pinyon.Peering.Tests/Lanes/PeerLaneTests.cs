@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.TestKit.Processes;

@@ -1,5 +1,4 @@
 using System.Net;
-using Pinyon.Membership;
 using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering.Tests.Port;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Peering.Lanes;
 using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Lanes.Sockets;

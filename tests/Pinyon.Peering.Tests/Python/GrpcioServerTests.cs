@@ -1,5 +1,4 @@
 using System.Globalization;
-using Pinyon.Membership;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;

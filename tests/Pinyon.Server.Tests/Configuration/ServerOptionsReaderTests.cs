@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.Extensions.Logging;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;

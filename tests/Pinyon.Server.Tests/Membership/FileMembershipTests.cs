@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Membership;
 using Pinyon.Server.Tests.Configuration.Values;

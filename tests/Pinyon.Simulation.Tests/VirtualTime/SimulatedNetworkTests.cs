@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;

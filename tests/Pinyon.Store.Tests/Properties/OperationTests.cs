@@ -1,6 +1,5 @@
 using FsCheck;
 using FsCheck.Fluent;
-using Pinyon.Store.Eviction;
 using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests.Properties;

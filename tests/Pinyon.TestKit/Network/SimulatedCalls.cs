@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
 using Ticket = Pinyon.Peering.Wire.Ticket;

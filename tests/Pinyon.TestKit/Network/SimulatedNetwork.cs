@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Lanes.Serving;

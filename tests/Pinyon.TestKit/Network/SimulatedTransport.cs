@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Lanes;

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Leases;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 using Pinyon.Testing.InProcess;

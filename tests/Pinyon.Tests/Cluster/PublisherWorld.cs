@@ -1,5 +1,4 @@
 using Pinyon.Cluster;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Membership;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,5 +1,4 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Membership;
 using Pinyon.Routing;
 
 namespace Pinyon.Tests.Cluster;

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
-using Pinyon.Membership;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,5 +1,4 @@
 using Pinyon.Peers;
-using Pinyon.Store.Eviction;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
 

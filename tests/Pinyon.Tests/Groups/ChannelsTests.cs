@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Pinyon.Groups;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 

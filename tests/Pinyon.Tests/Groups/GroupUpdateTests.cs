@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Peers;
 
 namespace Pinyon.Tests.Groups;

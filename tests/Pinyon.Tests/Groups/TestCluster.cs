@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Budget;
 using Pinyon.Testing.InProcess;

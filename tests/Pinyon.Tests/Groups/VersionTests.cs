@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Store;
 using Pinyon.Versions;

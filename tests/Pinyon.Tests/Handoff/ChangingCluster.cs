@@ -1,7 +1,6 @@
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Entries;
-using Pinyon.Membership;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;

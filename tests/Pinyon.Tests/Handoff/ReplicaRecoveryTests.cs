@@ -1,5 +1,4 @@
 using Pinyon.Cluster;
-using Pinyon.Membership;
 
 namespace Pinyon.Tests.Handoff;
 

@@ -1,6 +1,5 @@
 using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
-using Pinyon.Membership;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Handoff;

@@ -1,5 +1,4 @@
 using Pinyon.Entries;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;

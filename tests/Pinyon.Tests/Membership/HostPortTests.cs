@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership;
 
 public sealed class HostPortTests

@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership;
 
 /// <summary>Which members of a snapshot own slots, and where each stands.</summary>

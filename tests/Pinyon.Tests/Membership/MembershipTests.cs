@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership;
 
 /// <summary>What every source of members promises, whatever it is made of.</summary>

@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership;
 
 /// <summary>The conformance kit over a list that the application changes.</summary>

@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
 using Pinyon.Tests.Groups;

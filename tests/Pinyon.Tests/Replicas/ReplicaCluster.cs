@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.Membership;
 using Pinyon.Peers;
 using Pinyon.Peers.Details;
 using Pinyon.Routing;

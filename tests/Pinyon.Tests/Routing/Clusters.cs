@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Routing;
 
 /// <summary>Sets of members for tests of the slot table.</summary>

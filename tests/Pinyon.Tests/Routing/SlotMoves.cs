@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Pinyon.Membership;
 using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;

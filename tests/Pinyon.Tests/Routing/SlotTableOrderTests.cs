@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;

@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Net.Sockets;
-using Pinyon.Membership;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Lanes.Sockets;

@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Peering.Lanes.Sockets;
 
 /// <summary>Carries the client side of a lane: one thread connects, reads, and completes the calls.</summary>

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;
 

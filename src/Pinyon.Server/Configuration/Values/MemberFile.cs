@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text;
-using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;
 

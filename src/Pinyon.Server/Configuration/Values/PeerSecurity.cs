@@ -1,5 +1,3 @@
-using Pinyon.Peering;
-
 namespace Pinyon.Server.Configuration.Values;
 
 /// <summary>How members know each other; at most one of the first two is there.</summary>

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Collections.Immutable;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
 
 namespace Pinyon.Server.Configuration.Values;
 

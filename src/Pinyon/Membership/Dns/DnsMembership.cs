@@ -11,7 +11,7 @@ namespace Pinyon.Membership.Dns;
 /// The name is resolved every five seconds, and when a member starts. Each new address is asked which member is there,
 /// so that slots follow names and not addresses. A name that cannot be resolved changes nothing.
 /// </remarks>
-public sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsyncDisposable
+internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsyncDisposable
 {
     /// <summary>.NET does not tell how long an answer is valid (decision 17).</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);

@@ -10,7 +10,7 @@ namespace Pinyon.Membership.Gossip;
 /// Gives <see cref="GossipNode"/> its clock and its messages. A transport makes it, and the port of members has to hand
 /// on what comes for it.
 /// </remarks>
-public sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
+internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
 {
     /// <summary>How long a start waits for other members.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromMilliseconds(GossipTimes.Join);

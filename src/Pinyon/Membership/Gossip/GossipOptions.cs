@@ -1,7 +1,7 @@
 namespace Pinyon.Membership.Gossip;
 
 /// <summary>How a node finds the others by gossip.</summary>
-public sealed record GossipOptions
+internal sealed record GossipOptions
 {
     /// <summary>This node: its name, and the address where all others reach it.</summary>
     public required Member Self { get; init; }

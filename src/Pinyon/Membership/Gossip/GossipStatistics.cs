@@ -5,7 +5,7 @@ namespace Pinyon.Membership.Gossip;
 /// <summary>What the gossip of a node came to since it started; all zero for a node with another source of members.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct GossipStatistics
+internal readonly record struct GossipStatistics
 {
     /// <summary>Members that did not answer this node, neither directly nor through others.</summary>
     public long Suspicions { get; init; }

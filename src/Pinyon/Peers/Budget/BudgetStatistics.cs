@@ -4,7 +4,7 @@ namespace Pinyon.Peers.Budget;
 
 /// <summary>The large messages of one kind, above 64 KB, that a node has in memory.</summary>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct BudgetStatistics
+internal readonly record struct BudgetStatistics
 {
     /// <summary>Their lengths together, now.</summary>
     public long Bytes { get; init; }

@@ -4,7 +4,7 @@ namespace Pinyon.Peers.Budget;
 
 /// <summary>The large messages between members that a node has in memory, by where they are on their way.</summary>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct MessageStatistics
+internal readonly record struct MessageStatistics
 {
     /// <summary>Requests of this node that are being sent.</summary>
     public BudgetStatistics RequestsSent { get; init; }

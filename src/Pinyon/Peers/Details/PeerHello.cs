@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Peers.Details;
 
 /// <summary>What a member says of itself when a connection to it opens.</summary>

@@ -1,6 +1,5 @@
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Groups;
-using Pinyon.Store.Eviction;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Values;
-using Pinyon.Store.Eviction;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Membership;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration.Values;

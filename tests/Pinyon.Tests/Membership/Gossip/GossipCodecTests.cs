@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Tests.Membership.Gossip;

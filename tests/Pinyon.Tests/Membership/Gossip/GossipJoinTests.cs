@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership.Gossip;
 
 public sealed class GossipJoinTests(ITestOutputHelper output)

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 

@@ -1,5 +1,3 @@
-using Pinyon.Membership;
-
 namespace Pinyon.Tests.Membership.Gossip;
 
 /// <summary>Processes that come one after the other, or at once, with the same name.</summary>

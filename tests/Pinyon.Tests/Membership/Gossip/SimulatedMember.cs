@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 
 namespace Pinyon.Tests.Membership.Gossip;
