@@ -5,30 +5,29 @@ namespace Pinyon.Store.Tests;
 /// <summary>The kit over a store with eight shards.</summary>
 public static class ManyShardsTests
 {
-    private static EntryStore Make(StoreOptions options) =>
-        new(options with { Eviction = EvictionPolicyKind.Lru }, shardCount: 8);
+    private static readonly StoreSetup Setup = new(ShardCount: 8, EvictionPolicyKind.Lru);
 
-    public sealed class ReadWrite() : ReadWriteKit(Make);
+    public sealed class ReadWrite() : ReadWriteKit(Setup);
 
-    public sealed class Arguments() : ArgumentKit(Make);
+    public sealed class Arguments() : ArgumentKit(Setup);
 
-    public sealed class Conditions() : ConditionKit(Make);
+    public sealed class Conditions() : ConditionKit(Setup);
 
-    public sealed class Expiry() : ExpiryKit(Make);
+    public sealed class Expiry() : ExpiryKit(Setup);
 
-    public sealed class Budget() : BudgetKit(Make);
+    public sealed class Budget() : BudgetKit(Setup);
 
-    public sealed class Scan() : ScanKit(Make);
+    public sealed class Scan() : ScanKit(Setup);
 
-    public sealed class FilteredScan() : FilteredScanKit(Make);
+    public sealed class FilteredScan() : FilteredScanKit(Setup);
 
-    public sealed class Model() : ModelKit(Make);
+    public sealed class Model() : ModelKit(Setup);
 
-    public sealed class Concurrency() : ConcurrencyKit(Make);
+    public sealed class Concurrency() : ConcurrencyKit(Setup);
 
-    public sealed class Tombstones() : TombstoneKit(Make);
+    public sealed class Tombstones() : TombstoneKit(Setup);
 
-    public sealed class LargeValues() : LargeValueKit(Make);
+    public sealed class LargeValues() : LargeValueKit(Setup);
 
-    public sealed class Hottest() : HottestKit(Make);
+    public sealed class Hottest() : HottestKit(Setup);
 }

@@ -4,7 +4,7 @@ namespace Pinyon.Architecture.Tests.Arrows;
 internal static class ProductUsages
 {
     private static readonly Lazy<IReadOnlyList<Usage>> LazilyInSource =
-        new(() => [.. ProductCode.Projects.Values.SelectMany(UsageReader.Read)]);
+        new(() => [.. ProductCode.Projects.Values.SelectMany(UsageReader.Read).Select(TypeFolders.Locate)]);
 
     private static readonly Lazy<IReadOnlyList<Usage>> Lazily = new(() =>
     [
@@ -23,6 +23,6 @@ internal static class ProductUsages
             throw new InvalidOperationException($"{project.Name} is not built here: reference it from this project.");
 
         using FileStream assembly = File.OpenRead(path);
-        return AssemblyReader.Read(assembly);
+        return [.. AssemblyReader.Read(assembly).Select(TypeFolders.Locate)];
     }
 }

@@ -31,6 +31,7 @@ public sealed class FileNameTests
     [InlineData("Flight.cs", "namespace Pinyon; class Flight<T>;")]
     [InlineData("FlightOfT.cs", "namespace Pinyon; class Flight<T>;")]
     [InlineData("Flight.Late.cs", "namespace Pinyon; partial class Flight;")]
+    [InlineData("A/Flight.cs", "namespace Pinyon; public class Flight;")]
     [InlineData("Program.cs", "return 0;")]
     public void Faults_FileThatKeepsTheRule_AreNone(string path, string text) =>
         FileNames.Faults(new SourceFile("src/Pinyon/" + path, text), "src/Pinyon").ShouldBeNone();

@@ -1,9 +1,12 @@
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Pinyon.Architecture.Tests.Names;
 
 /// <summary>One type per file; the file carries the type's name, and the namespace is the folder.</summary>
 /// <remarks>
+/// A public type may be in the namespace <c>Pinyon</c> in any folder, so that users need one using directive.
 /// <c>FlightOfT.cs</c> holds a generic <c>Flight</c> where a plain one stands beside it, else <c>Flight.cs</c> does.
 /// <c>Flight.Late.cs</c> holds a part of a partial <c>Flight</c>. A file without types (top-level statements, assembly
 /// attributes) is called as it likes.
@@ -21,7 +24,8 @@ internal static class FileNames
         foreach (MemberDeclarationSyntax type in types)
         {
             string home = type.FirstAncestorOrSelf<BaseNamespaceDeclarationSyntax>()?.Name.ToString() ?? "";
-            if (home != expected)
+            bool isPublicApi = home == "Pinyon" && type.Modifiers.Any(SyntaxKind.PublicKeyword);
+            if (home != expected && !isPublicApi)
                 yield return $"{SourceFile.PlaceOf(type)}: namespace '{home}', the folder says '{expected}'";
         }
 

@@ -50,6 +50,21 @@ public sealed class PublicApiTests
     }
 
     [Fact]
+    public void PublicTypes_OfAllLibraries_UseThreeNamespaces() =>
+        SourceTree.Current.Projects.Where(project => project.IsLibrary)
+            .SelectMany(project => Assembly.Load(project.Name).GetExportedTypes())
+            .Select(type => type.Namespace)
+            .Distinct(StringComparer.Ordinal)
+            .ShouldBe(["Pinyon", "Pinyon.Aspire", "Pinyon.Testing"], ignoreOrder: true);
+
+    [Fact]
+    public void ImplementationAssemblies_ExportOnlyTheEvictionPolicyEnum()
+    {
+        Assembly.Load("Pinyon.Peering").GetExportedTypes().ShouldBeEmpty();
+        Assembly.Load("Pinyon.Store").GetExportedTypes().ShouldBe([typeof(EvictionPolicyKind)]);
+    }
+
+    [Fact]
     public void Write_TypeInANamespaceOfMicrosoft_IsThere()
     {
         var host = Assembly.Load("Microsoft.Extensions.Hosting.Abstractions");

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class ArgumentKit(StoreMaker make) : StoreKit(make)
+public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
     public void Operation_KeyNobodyMade_Throws()

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class BudgetKit(StoreMaker make) : StoreKit(make)
+public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Budget = 2 << 20;
 

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class ConcurrencyKit(StoreMaker make) : StoreKit(make)
+public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)
 {
     private const int Threads = 4;
     private const int StepsPerThread = 40_000;

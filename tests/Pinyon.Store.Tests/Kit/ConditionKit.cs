@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Each condition against no entry and against one of version 5.</summary>
-public abstract class ConditionKit(StoreMaker make) : StoreKit(make)
+public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Ended = 100;
 
@@ -14,7 +14,8 @@ public abstract class ConditionKit(StoreMaker make) : StoreKit(make)
     [InlineData(Condition.IfVersion, 6, 0, false)]
     [InlineData(Condition.IfNewer, 4, 0, false)]
     [InlineData(Condition.IfNewer, 6, 0, true)]
-    public void Condition_EntryInPlace_DecidesEveryOperation(Condition when, ulong version, ulong expected, bool holds)
+    internal void Condition_EntryInPlace_DecidesEveryOperation(
+        Condition when, ulong version, ulong expected, bool holds)
     {
         var options = new WriteOptions(version, When: when, Expected: expected);
         WriteResult refused = new(WriteStatus.ConditionFailed, 5);
@@ -66,7 +67,7 @@ public abstract class ConditionKit(StoreMaker make) : StoreKit(make)
     [InlineData(Condition.IfPresent, false)]
     [InlineData(Condition.IfVersion, false)]
     [InlineData(Condition.IfNewer, true)]
-    public void Condition_NoEntryOrAnExpiredOne_IsTheSame(Condition when, bool mayWrite)
+    internal void Condition_NoEntryOrAnExpiredOne_IsTheSame(Condition when, bool mayWrite)
     {
         var options = new WriteOptions(1, When: when, Expected: 5);
         WriteResult written = mayWrite ? new(WriteStatus.Stored, 1) : new(WriteStatus.ConditionFailed, 0);

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class ExpiryKit(StoreMaker make) : StoreKit(make)
+public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Year = 365L * 24 * 3600 * 1000;
 

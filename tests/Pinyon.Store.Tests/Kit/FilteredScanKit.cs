@@ -4,7 +4,7 @@ using System.Text;
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>What a scan with a filter promises.</summary>
-public abstract class FilteredScanKit(StoreMaker make) : StoreKit(make)
+public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
     public void Scan_Filter_ComesBeforeTheSinkAndSaysForWhom()

@@ -3,7 +3,7 @@ using System.Text;
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>The most read keys.</summary>
-public abstract class HottestKit(StoreMaker make) : StoreKit(make)
+public abstract class HottestKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
     public void Hottest_AfterSkewedReads_IsTheKeysThatWereReadMost()

@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Values that are written and read in pieces.</summary>
-public abstract class LargeValueKit(StoreMaker make) : StoreKit(make)
+public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Budget = 8 << 20;
 

@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Random operations on a virtual clock. A failure prints its seed.</summary>
-public abstract class ModelKit(StoreMaker make) : StoreKit(make)
+public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
 {
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 12)];
 

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class ReadWriteKit(StoreMaker make) : StoreKit(make)
+public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
     public void Read_AbsentKey_LeavesTheSinkAlone()

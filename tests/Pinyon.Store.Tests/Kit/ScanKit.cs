@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-public abstract class ScanKit(StoreMaker make) : StoreKit(make)
+public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
     public void Scan_EmptyStore_EndsAtOnce()

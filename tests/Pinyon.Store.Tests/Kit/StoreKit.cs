@@ -1,10 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>
-/// The required behaviour of any engine behind <c>EntryStore</c>, one class per aspect. An engine passes when all of
-/// them, derived with its maker, are green.
-/// </summary>
-public abstract class StoreKit(StoreMaker make) : IDisposable
+/// <summary>Base class of the store tests that run once for each setup, with one subclass per aspect.</summary>
+public abstract class StoreKit(StoreSetup setup) : IDisposable
 {
     private const long Roomy = 64 << 20;
 
@@ -19,19 +16,19 @@ public abstract class StoreKit(StoreMaker make) : IDisposable
     }
 
     /// <summary>A store that is large enough never to evict.</summary>
-    protected EntryStore Create() => Create(Roomy);
+    private protected EntryStore Create() => Create(Roomy);
 
-    protected EntryStore Create(long budget) => Create(new StoreOptions { BudgetBytes = budget });
+    private protected EntryStore Create(long budget) => Create(new StoreOptions { BudgetBytes = budget });
 
-    protected EntryStore Create(StoreOptions options)
+    private protected EntryStore Create(StoreOptions options)
     {
-        EntryStore store = make(options);
+        var store = new EntryStore(options with { Eviction = setup.Eviction ?? options.Eviction }, setup.ShardCount);
         _made.Add(store);
         return store;
     }
 
     /// <summary>What a store of such a budget charges for one entry, whatever else it holds.</summary>
-    protected long ChargeOf(int keyLength, in EntryInfo info, long budget = Roomy)
+    private protected long ChargeOf(int keyLength, in EntryInfo info, long budget = Roomy)
     {
         var options = new WriteOptions(
             1, info.Flags == 0 ? 0u : 1, info.ExpiresAt == 0 ? 0 : long.MaxValue, info.Idle == 0 ? 0 : long.MaxValue);

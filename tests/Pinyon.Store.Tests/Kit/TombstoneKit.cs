@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Tombstones of removals, and what happens when there are too many (COHERENCE R8).</summary>
-public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
+public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long End = 1000;
     private const long Budget = 2 << 20;
@@ -11,7 +11,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     [Theory]
     [InlineData(true, WriteStatus.Removed)]
     [InlineData(false, WriteStatus.NotFound)]
-    public void Remove_WithVersionAndEnd_LeavesATombstoneThatNobodySees(bool isThere, WriteStatus expected)
+    internal void Remove_WithVersionAndEnd_LeavesATombstoneThatNobodySees(bool isThere, WriteStatus expected)
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -51,7 +51,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     [InlineData(Condition.IfNewer, 9, false, 10)]
     [InlineData(Condition.IfNewer, 10, false, 10)]
     [InlineData(Condition.IfNewer, 11, true, 11)]
-    public void Write_OnATombstone_IsComparedUnderIfNewerAlone(
+    internal void Write_OnATombstone_IsComparedUnderIfNewerAlone(
         Condition when, ulong version, bool holds, ulong current)
     {
         EntryStore store = Create();
@@ -90,7 +90,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     [InlineData(9, WriteStatus.ConditionFailed, 10, 10)]
     [InlineData(10, WriteStatus.NotFound, 10, 10)]
     [InlineData(11, WriteStatus.NotFound, 0, 11)]
-    public void Remove_OnATombstone_KeepsTheHigherVersion(
+    internal void Remove_OnATombstone_KeepsTheHigherVersion(
         ulong version, WriteStatus status, ulong current, ulong stays)
     {
         EntryStore store = Create();
@@ -212,7 +212,7 @@ public abstract class TombstoneKit(StoreMaker make) : StoreKit(make)
     [Theory]
     [InlineData(7, WriteStatus.ConditionFailed)]
     [InlineData(8, WriteStatus.Stored)]
-    public void Write_BelowTheFloor_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
+    internal void Write_BelowTheFloor_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
     {
         EntryStore store = Create();
         store.RaiseFloor(0, 7);

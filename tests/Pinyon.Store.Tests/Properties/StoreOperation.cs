@@ -8,7 +8,7 @@ namespace Pinyon.Store.Tests.Properties;
 /// <param name="Key">The key's number.</param>
 /// <param name="Length">The value's length, the work of a tick, or the step of a scan.</param>
 /// <param name="Options">The write options; their expiry counts from the operation's time.</param>
-public sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int Length, WriteOptions Options)
+internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int Length, WriteOptions Options)
 {
     private string Name => $"key{Key}";
 

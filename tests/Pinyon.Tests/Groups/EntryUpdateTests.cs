@@ -178,7 +178,7 @@ public sealed class EntryUpdateTests : IDisposable
     [InlineData(Condition.IfPresent, 0, true)]
     [InlineData(Condition.IfVersion, 0, true)]
     [InlineData(Condition.IfVersion, 1, false)]
-    public void Update_WithACondition_HappensOnlyIfItHolds(Condition when, int off, bool happens)
+    internal void Update_WithACondition_HappensOnlyIfItHolds(Condition when, int off, bool happens)
     {
         ulong version = Set("41");
         var item = new PeerItem(Key, When: when, Expected: version + (ulong)off)

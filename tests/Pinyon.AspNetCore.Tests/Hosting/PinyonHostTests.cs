@@ -1,0 +1,34 @@
+using Microsoft.Extensions.Options;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>Tests cluster members that run without a generic host.</summary>
+public sealed class PinyonHostTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Dispose_OneOfTwoMembers_MigratesItsEntriesToTheOther()
+    {
+        string[] members = [$"a=127.0.0.1:{Ports.Next()}", $"b=127.0.0.1:{Ports.Next()}"];
+        await using PinyonHost staying = await StartAsync("a", members);
+        await using PinyonHost leaving = await StartAsync("b", members);
+        string key = Enumerable.Range(0, 100).Select(number => $"key{number}")
+            .First(candidate => staying.Node.OwnerOf(candidate).Name == "b");
+        Group users = staying.Node.Group("users");
+        await users.SetAsync(key, new CacheValue("630"u8.ToArray()), Token);
+
+        await leaving.DisposeAsync();
+
+        (await users.GetAsync(key, Token)).ShouldNotBeNull().Value.ToArray().ShouldBe("630"u8.ToArray());
+    }
+
+    [Fact]
+    public async Task Start_WithInvalidOptions_Throws() =>
+        await Should.ThrowAsync<OptionsValidationException>(
+            () => PinyonHost.StartAsync(pinyon => pinyon.Configure(options => options.MemoryBytes = 1), Token));
+
+    private static Task<PinyonHost> StartAsync(string name, string[] members) => PinyonHost.StartAsync(
+        pinyon => pinyon.Configure(options => options.Name = name).UseStatic(members).AddGroup("users"), Token);
+}
