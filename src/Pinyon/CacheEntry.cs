@@ -14,11 +14,11 @@ public readonly record struct CacheEntry(
     TimeSpan? TimeToLive)
 {
     /// <summary>
-    /// A value above 64 KB that was opened (<see cref="Group.OpenAsync"/>), in the place of its bytes. Read it
-    /// once, from its beginning to its end, and dispose it. Null with all other values.
+    /// The stream that replaces <see cref="Value"/> when <see cref="Group.OpenAsync"/> finds a value above 64 KB;
+    /// otherwise null. The caller must dispose the stream.
     /// </summary>
     internal Stream? Stream { get; init; }
 
-    /// <summary>Bytes of the value.</summary>
+    /// <summary>The length of the value, in bytes.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 }

@@ -97,9 +97,13 @@ public sealed class Group
         _caller.ReadAsync(key, load: false, opens: false, cancellationToken);
 
     /// <summary>
-    /// The entries of many keys: one call to each owner, and one more if it has to load some of them, which its loader
-    /// gets together. Results stand in the order of the keys, each with its own error.
+    /// Gets several entries, with one request to each owner, and a second request if the owner must load some keys.
     /// </summary>
+    /// <remarks>
+    /// The missing keys of one owner are passed to the group's batch loader together, if the group has one. A key that
+    /// fails does not affect the other keys; check <see cref="BatchGetResult.Error"/>.
+    /// </remarks>
+    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
@@ -195,8 +199,8 @@ public sealed class Group
         return result.Status is PeerStatus.Found;
     }
 
-    /// <summary>Removes the entries of many keys: one call to each owner.</summary>
-    /// <returns>What became of each key, in the order of the keys.</returns>
+    /// <summary>Removes several entries, with one request to each owner. The batch is not atomic.</summary>
+    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public async ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
