@@ -25,7 +25,7 @@ build() {
     dotnet new web --no-restore --output "$scratch/App" >/dev/null
     dotnet add "$scratch/App" reference src/Pinyon.AspNetCore >/dev/null
     cat >"$scratch/App/Program.cs" <<'EOT'
-using Pinyon.AspNetCore;
+using Pinyon;
 
 var builder = WebApplication.CreateBuilder(args);
 if (builder.Configuration["node"] == "yes") AddNode();   // without it, no assembly of Pinyon is loaded

@@ -66,7 +66,7 @@ internal sealed class Instance(PinyonHybridCache near, HybridCache far)
     {
         ["cpu"] => Environment.CpuUsage.TotalTime.TotalSeconds,
         ["unreachable"] => (await Task.WhenAll(node.Members.Select(it => node.PingAsync(it.Name)))).Count(up => !up),
-        ["entries"] => node.Group("hybrid").Statistics.Store.Entries,
+        ["entries"] => node.Group("hybrid").Statistics.Entries,
         ["revoked"] => node.Group("hybrid").Statistics.Copies.Revoked,
         ["calls"] => node.Statistics.PeerCalls,
         ["owns", var key] => node.OwnerOf(key).Name == node.Self.Name ? 1 : 0,

@@ -31,7 +31,7 @@ public sealed class PinyonHost : IAsyncDisposable
     public IServiceProvider Services => _services;
 
     /// <summary>Creates a node, opens its peer port, and joins the cluster.</summary>
-    /// <param name="configure">Configures the node, in the same way as the builder that <c>AddPinyon</c> returns.</param>
+    /// <param name="configure">Configures the node, with the same builder that <c>AddPinyon</c> returns.</param>
     /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The host, which the caller must dispose.</returns>
     /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">The options are invalid.</exception>

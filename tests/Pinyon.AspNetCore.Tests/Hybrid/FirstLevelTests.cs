@@ -311,7 +311,8 @@ public sealed class FirstLevelTests
     public void KeyedCache_HasEntriesAndTagsOfItsOwn() => Trio.Run(
         async trio =>
         {
-            PinyonHybridCache[] keyed = [.. trio.Nodes.Select(node => node.Services.GetRequiredKeyedService<PinyonHybridCache>(7))];
+            PinyonHybridCache[] keyed =
+                [.. trio.Nodes.Select(node => node.Services.GetRequiredKeyedService<PinyonHybridCache>(7))];
             await trio.GetAsync(keyed[0], "keyed");
             await trio.WarmAsync("plain");
 

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -268,7 +269,7 @@ public sealed class RightToLoadTests
         (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "alone")).ShouldBe("alone");
 
         await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<PinyonHybridCache>().RemoveAsync(Key));
-        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<PinyonHybridCache>().RemoveByTagAsync("tree"));
+        await Assert.ThrowsAsync<CacheException>(async () => await guest.Get<HybridCache>().RemoveByTagAsync("tree"));
     });
 
     [Fact]

@@ -23,7 +23,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(0, 0, -1, Condition.Always)]
     [InlineData(long.MinValue, long.MinValue, long.MinValue, Condition.Always)]
     [InlineData(0, 0, 0, Condition.IfNewer + 1)]
-    public void Operation_NegativeTimeOrUnknownCondition_ThrowsAndChangesNothing(
+    internal void Operation_NegativeTimeOrUnknownCondition_ThrowsAndChangesNothing(
         long now, long expiresAt, long idle, Condition when)
     {
         EntryStore store = Create();

@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Runs a callback at every call of the store.</summary>
-public readonly struct CallbackSink(Action called) : IEntrySink, IScanSink
+internal readonly struct CallbackSink(Action called) : IEntrySink, IScanSink
 {
     public Span<byte> Reserve(scoped in EntryInfo info)
     {

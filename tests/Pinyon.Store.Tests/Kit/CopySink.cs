@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Copies what a read returns, and counts the calls.</summary>
-public struct CopySink : IEntrySink
+internal struct CopySink : IEntrySink
 {
     public byte[]? Value { get; private set; }
 

@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Reads as many bytes as its buffer takes.</summary>
-public struct FirstBytesSink(byte[] buffer) : IEntrySink
+internal struct FirstBytesSink(byte[] buffer) : IEntrySink
 {
     public static bool TakesFirstBytes => true;
 

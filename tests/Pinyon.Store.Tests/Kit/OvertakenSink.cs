@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 /// <summary>
 /// A reader whose entry changes once at the worst moment: after it saw the info and before it gets the bytes.
 /// </summary>
-public struct OvertakenSink(Action overtake) : IEntrySink
+internal struct OvertakenSink(Action overtake) : IEntrySink
 {
     private Action? _overtake = overtake;
 

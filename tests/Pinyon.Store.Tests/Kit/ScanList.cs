@@ -3,7 +3,7 @@ using System.Text;
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Collects what a scan returns, duplicates included.</summary>
-public readonly struct ScanList() : IScanSink
+internal readonly struct ScanList() : IScanSink
 {
     public List<(string Key, EntryInfo Info)> Seen { get; } = [];
 

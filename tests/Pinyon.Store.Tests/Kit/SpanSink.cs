@@ -1,7 +1,7 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Reads into a buffer of the caller, up to its length. Does not allocate.</summary>
-public ref struct SpanSink(Span<byte> buffer) : IEntrySink
+internal ref struct SpanSink(Span<byte> buffer) : IEntrySink
 {
     private readonly Span<byte> _buffer = buffer;
 

@@ -3,7 +3,7 @@ using System.Text;
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>The store's operations on texts, for tests that do not care about bytes.</summary>
-public static class StoreTexts
+internal static class StoreTexts
 {
     public static byte[] Bytes(this string text) => Encoding.UTF8.GetBytes(text);
 

@@ -41,7 +41,8 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
 
         for (int i = 0; i < 3; i++)
         {
-            IReadOnlyList<BatchGetResult> found = await _cluster.On('b').GetManyAsync([_cluster.Key, other], Cancellation);
+            IReadOnlyList<BatchGetResult> found =
+                await _cluster.On('b').GetManyAsync([_cluster.Key, other], Cancellation);
             found.ShouldAllBe(result => result.Entry != null);
         }
 
