@@ -1,6 +1,5 @@
 // A product page that is read through the cache. Any instance answers, and only the key's owner asks the database.
 using Pinyon;
-using Pinyon.AspNetCore;
 using ProductPage;
 
 var builder = WebApplication.CreateBuilder(args);
