@@ -15,6 +15,7 @@ public sealed partial class NameTests
         // The stores of .NET
         "IBufferDistributedCache", "IDistributedCache",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
+        "HybridCacheEntryContext",
         "TimeoutException",
 
         // The folder of traces
