@@ -105,7 +105,7 @@ public sealed class ClearTests : IAsyncDisposable
 
         CacheException error = await Should.ThrowAsync<CacheException>(cleared);
         error.Failure.ShouldBe(failure);
-        error.Message.ShouldStartWith("Not done at c; done at all other members.");
+        error.Message.ShouldStartWith("The operation failed on c; it succeeded on all other members.");
         _cluster.Transport.Set(TestCluster.MemberNamed("c"), InProcessLink.Up);
         (await On('b').GetManyAsync(Keys(30), Cancellation)).ShouldAllBe(result => result.Entry == null);
     }

@@ -5,15 +5,17 @@ using Pinyon.Text;
 
 namespace Pinyon.Groups;
 
-/// <summary>Maps what callers pass and get to what travels between members; refuses invalid arguments at
-/// once.</summary>
+/// <summary>
+/// Converts between the types of the public API and the items and results that members exchange. Invalid arguments
+/// throw immediately.
+/// </summary>
 internal static class CacheItems
 {
     private const long LongestTime = long.MaxValue / TimeSpan.TicksPerMillisecond;
 
     public static void ThrowIfNone(in CacheKey key)
     {
-        if (key.IsNone) throw new ArgumentException("A key has at least one byte.", nameof(key));
+        if (key.IsNone) throw new ArgumentException("A key must not be empty.", nameof(key));
     }
 
     public static PeerItem Of(CacheKey key)
@@ -27,7 +29,7 @@ internal static class CacheItems
         if (value.TimeToLive <= TimeSpan.Zero || value.TimeToIdle <= TimeSpan.Zero)
         {
             throw new ArgumentOutOfRangeException(
-                nameof(value), "A time to live or to idle is more than zero; null means none.");
+                nameof(value), "The time to live and the time to idle must be positive or null.");
         }
 
         IReadOnlyList<string> tags = value.Tags ?? [];
@@ -69,7 +71,10 @@ internal static class CacheItems
     public static CacheEntry EntryOf(in EntryLook look) =>
         new(look.Value, look.Flags, look.Version, TimeOf(look.TimeToLive));
 
-    /// <summary>A time that remains; null = without end. The wire carries longer times than a TimeSpan.</summary>
+    /// <summary>
+    /// Converts a remaining time in milliseconds to a <see cref="TimeSpan"/>. Zero means "no expiration" and becomes
+    /// null; a time that is too long is capped at <see cref="TimeSpan.MaxValue"/>.
+    /// </summary>
     public static TimeSpan? TimeOf(long milliseconds) => milliseconds switch
     {
         0 => null,

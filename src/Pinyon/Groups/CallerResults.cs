@@ -4,7 +4,9 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups;
 
-/// <summary>How requests of callers ended, in the words of metrics and traces.</summary>
+/// <summary>
+/// Functions that map the outcome of a request to the value of the <c>result</c> tag in metrics and traces.
+/// </summary>
 internal static class CallerResults
 {
     public static Func<CacheEntry?, string> OfEntry { get; } =
@@ -12,7 +14,7 @@ internal static class CallerResults
 
     public static Func<PeerResult, string> OfOne { get; } = static result => SnakeCase<PeerStatus>.Of(result.Status);
 
-    /// <summary>The first failure of many, or that they are done.</summary>
+    /// <summary>Maps the outcomes of a batch to a result tag: the first failure, or "done" if no item failed.</summary>
     public static Func<Answer[], string> OfMany { get; } = static answers =>
         Array.Find(answers, answer => answer.Error is not null).Error is { } error
             ? SnakeCase<CacheFailure>.Of(error.Failure)

@@ -5,23 +5,31 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups;
 
-/// <summary>Brings short messages to the subscribers of a channel on all members, those of weight 0 included.</summary>
+/// <summary>
+/// Publish/subscribe for small messages: delivers each message to the subscribers of a channel on all members,
+/// including lite members.
+/// </summary>
 /// <remarks>
-/// Nothing is queued or repeated, and concurrent messages have no order. A member answers when its subscribers are
-/// done, so the publisher learns which members have missed a message.
+/// Messages are not queued or retried, and concurrent messages are not ordered. A member replies after its subscribers
+/// have finished, so the publisher knows which members missed a message.
 /// </remarks>
 internal sealed class Channels(ViewPublisher views, TimeSpan timeout, NodeContext node)
 {
-    /// <summary>Most bytes of a message and the name of its channel: what a lane carries.</summary>
+    /// <summary>
+    /// The maximum combined size of a message and its channel name, in bytes. This is the most that a peer connection
+    /// carries.
+    /// </summary>
     public const int MaxBytes = 64 << 10;
 
-    /// <summary>Most messages of other members that subscribers handle at a time.</summary>
+    /// <summary>The maximum number of messages from other members that local subscribers handle concurrently.</summary>
     public const int MaxHandled = 1_024;
 
     private ImmutableArray<Subscription> _subscriptions = [];
     private int _handled;
 
-    /// <summary>Calls a handler with every message of a channel, this node's too, until the result is disposed.
+    /// <summary>
+    /// Subscribes <paramref name="handler"/> to all messages on <paramref name="channel"/>, including those that this
+    /// node publishes. Dispose the result to unsubscribe.
     /// </summary>
     public IDisposable Subscribe(CacheKey channel, Func<ReadOnlyMemory<byte>, Task> handler)
     {
@@ -30,15 +38,19 @@ internal sealed class Channels(ViewPublisher views, TimeSpan timeout, NodeContex
         return subscription;
     }
 
-    /// <summary>Completes when all subscribers have handled a message.</summary>
-    /// <exception cref="CacheException">Some members may have missed it; the message names them.</exception>
+    /// <summary>
+    /// Sends a message to the channel's subscribers on all members, and completes when all subscribers have handled it.
+    /// </summary>
+    /// <exception cref="CacheException">
+    /// The message is too large, or some members may have missed it. The exception lists those members.
+    /// </exception>
     public async Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
         var item = new PeerItem(channel, message);
         if (IsTooLong(item))
         {
             throw new CacheException(
-                CacheFailure.TooLarge, $"A message and the name of its channel have at most {MaxBytes} bytes.");
+                CacheFailure.TooLarge, $"A message and its channel name must not exceed {MaxBytes} bytes.");
         }
 
         ClusterView view = views.Current;
@@ -52,7 +64,9 @@ internal sealed class Channels(ViewPublisher views, TimeSpan timeout, NodeContex
             .Select(sent => new MemberCalls.Failed(sent.First, sent.Second!))]);
     }
 
-    /// <summary>Answers another member's message.</summary>
+    /// <summary>
+    /// Delivers a message that another member published to the local subscribers, and returns the status for the reply.
+    /// </summary>
     public async ValueTask<PeerResult> AnswerAsync(PeerItem item)
     {
         if (IsTooLong(item)) return new PeerResult(PeerStatus.TooLarge);
@@ -60,7 +74,8 @@ internal sealed class Channels(ViewPublisher views, TimeSpan timeout, NodeContex
         try
         {
             if (Interlocked.Increment(ref _handled) > MaxHandled) return new PeerResult(PeerStatus.Busy);
-            await Task.Yield();   // a subscriber may block, and the thread that reads a lane must not
+            // Switch threads: a subscriber may block, and the read loop of a peer connection must not.
+            await Task.Yield();
             await HandleAsync(item);
             return new PeerResult(PeerStatus.Found);
         }
@@ -79,17 +94,18 @@ internal sealed class Channels(ViewPublisher views, TimeSpan timeout, NodeContex
     private Task HandleAsync(PeerItem item) =>
         Task.WhenAll(SubscribersOf(item.Key).Select(async subscription => await subscription.Handler(item.Value)));
 
-    /// <returns>Why the member may have missed the message; null if it has not.</returns>
+    /// <summary>Sends a published message to one member.</summary>
+    /// <returns>The error if the member may have missed the message; otherwise null.</returns>
     private async Task<CacheException?> SendAsync(
         MemberLink link, PeerRequest request, CancellationToken cancellationToken)
     {
         try
         {
-            // A process that is gone has no subscribers, but another one may have started in its place.
+            // A process that has exited has no subscribers, but the member may have restarted since, so ping it first.
             if (link.IsGone) await link.AnswersAsync().WaitAsync(cancellationToken);
             using PeerReply reply = await link.AskAsync(request, timeout, cancellationToken);
             return reply.Results[0].Status is PeerStatus.Busy
-                ? new CacheException(CacheFailure.Busy, $"Its subscribers are busy with {MaxHandled} messages.")
+                ? new CacheException(CacheFailure.Busy, $"The subscribers are busy with {MaxHandled} messages.")
                 : Failures.Settle(Failures.Take(reply.Results[0], request.Operation, request.Items[0])).Error;
         }
         catch (PeerException fault)

@@ -9,32 +9,36 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Groups;
 
-/// <summary>The caller's side of a group: brings every item of a request to its owner, in at most one hop, and back.
+/// <summary>
+/// The caller's side of a group. Routes each item of a request to the member that owns its key, in at most one hop, and
+/// handles redirects and failover.
 /// </summary>
 internal sealed class GroupCaller(
     GroupOwner owner, MessageBudget wholes, ViewPublisher views, TimeSpan timeout, NodeContext node)
 {
-    // Members may disagree about who owns a key, for a moment while the membership changes, or for ever when their
-    // lists differ. Two nodes that each take the other for the owner, with the rule that makes it harmless (R1):
+    // Redirects. Members can disagree about who owns a key: briefly during a membership change, or permanently if their
+    // member lists differ. A member never forwards a request. It redirects the caller, and the caller's second request
+    // is marked final, so two nodes that each consider the other to be the owner cannot loop:
     //
     //   A                                    B
-    //   the owner is B: ask ──────────────►  not mine: touch nothing
-    //   once more, at "A", final  ◄────────  moved (to A, by my ring)
-    //   final: answer, whatever I believe
+    //   B is the owner: send ─────────────►  not the owner: change nothing
+    //   retry at A, marked final  ◄────────  "moved to A" (by B's ring)
+    //   final: serve it, whatever A's view says
     //
-    // A member that is asked never asks another. Only while a slot changes hands (SlotGives) is a final request moved
-    // too, by those that do not have the slot any more, or not yet. Then the caller goes on asking, until its time is
-    // over. The same holds for a second while a member may only be waiting for news of a change (NewsWait).
+    // A final request is redirected again in only two cases: while the slot is migrating (SlotGives) and the receiver
+    // no longer has it or does not have it yet, and for one second while the receiver may be waiting for membership to
+    // converge (NewsWait). The caller then keeps following redirects until its deadline.
     //
-    // While the link to the owner is down, the next member in the slot's order stands in for it (R6):
+    // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
+    // node:
     //
-    //   A                       B, the owner          C, its stand-in
-    //   ask ─────────────────►  (killed, or frozen)
-    //   B is down: the link remembers it, and no other request waits for B
-    //   ask ────────────────────────────────────────► reads and loads at once; writes if it cannot reach B either
-    //                           (back) ◄──────────── what was written in its place
+    //   A                       B, the owner          C, the fallback node
+    //   request ─────────────►  (killed or frozen)
+    //   the link marks B as down, so no other request waits for B
+    //   request ────────────────────────────────────► reads and loads at once; writes if C cannot reach B either
+    //                           (recovers) ◄───────── hinted handoff of the writes that C accepted
 
-    /// <summary>Between two members of which each names another one.</summary>
+    /// <summary>The initial backoff delay when members keep redirecting a request to each other.</summary>
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(1);
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromMilliseconds(50);
@@ -48,19 +52,22 @@ internal sealed class GroupCaller(
 
     public SecondLevel AsSecondLevel() => new(this, views, node);
 
-    /// <summary>When a request that begins now must be over.</summary>
+    /// <summary>Returns the deadline for a request that starts now.</summary>
     public Deadline NewDeadline() => Deadline.After(timeout, node.TimeProvider);
 
-    /// <summary>Reads one key; answered at once from this node's memory if it is there.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="load">Whether a missing entry is loaded.</param>
-    /// <param name="opens">Whether a long value comes as a stream that reads it where it lies.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <summary>
+    /// Reads one key. Completes synchronously if the entry is in this node's store or near cache; otherwise sends a
+    /// request to the key's owner.
+    /// </summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether to call the loader on a miss.</param>
+    /// <param name="opens">Whether to return a large value as a stream instead of copying it.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
     public ValueTask<CacheEntry?> ReadAsync(
         CacheKey key, bool load, bool opens, CancellationToken cancellationToken)
     {
         CacheItems.ThrowIfNone(key);
-        return node.Meter.Request(load ? "get" : "try_get", Owner.Name) is { } watch
+        return node.Meter.Request(load ? "get" : "get_if_present", Owner.Name) is { } watch
             ? watch.EndAsync(ReadNowAsync(key, load, opens, cancellationToken), CallerResults.OfEntry)
             : ReadNowAsync(key, load, opens, cancellationToken);
     }
@@ -89,7 +96,9 @@ internal sealed class GroupCaller(
         return AskOneAsync(call, static result => CacheItems.EntryOf(result), cancellationToken);
     }
 
-    /// <summary>Reads many keys: one call to each owner, which loads what is missing.</summary>
+    /// <summary>
+    /// Reads a batch of keys with one request per owner. Each owner loads the keys that it is missing.
+    /// </summary>
     public ValueTask<Answer[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
     {
         Owner.Counters.Gets.Add(items.Length);
@@ -99,8 +108,8 @@ internal sealed class GroupCaller(
             : AskManyAsync(call, cancellationToken);
     }
 
-    /// <summary>Does one thing to one key.</summary>
-    /// <exception cref="CacheException">It has no answer.</exception>
+    /// <summary>Executes one operation on one key at the key's owner, and returns the result.</summary>
+    /// <exception cref="CacheException">The operation failed.</exception>
     public ValueTask<PeerResult> AskAsync(
         PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
         AskAsync(new OwnerCall(views.Current, operation, [item], NewDeadline()), cancellationToken);
@@ -111,7 +120,9 @@ internal sealed class GroupCaller(
             ? watch.EndAsync(AskOneAsync(call, static result => result, cancellationToken), CallerResults.OfOne)
             : AskOneAsync(call, static result => result, cancellationToken);
 
-    /// <summary>Does one thing to many keys.</summary>
+    /// <summary>
+    /// Executes one operation on a batch of keys with one request per owner, and returns a result or an error per item.
+    /// </summary>
     public ValueTask<Answer[]> AskAsync(
         PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
@@ -121,19 +132,20 @@ internal sealed class GroupCaller(
             : AskManyAsync(call, cancellationToken);
     }
 
-    // The one path of a request. Steps 1 and 2, for many items:
+    // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<Answer[]> AskManyAsync(OwnerCall call, CancellationToken cancellationToken)
     {
-        // 1. What is here as a copy is answered; the owners of all other items are asked, all at the same time.
+        // 1. Serve what the near cache has, and send all other items to their owners in parallel.
         await AskAllAsync(call, FirstTry(call), cancellationToken);
 
-        // 2. What needs more than one answer of its owner.
+        // 2. Follow redirects and fail over for the items that the first round did not resolve.
         await FinishAsync(call, cancellationToken);
         Owner.Replicas.StandInReads.Add(call.Answers.Count(answer => answer.IsStandInRead(call.Operation)));
         return call.Answers;
     }
 
-    // The same for one item, without a frame for its one request: that would be a tenth of the request's price.
+    // Routes a single item, with the same steps as a batch. The first request is sent inline, because another async
+    // state machine would add about 10% to the cost of the request.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<T> AskOneAsync<T>(
         OwnerCall call, Func<PeerResult, T> resultOf, CancellationToken cancellationToken)
@@ -170,10 +182,11 @@ internal sealed class GroupCaller(
 
     private async ValueTask FinishAsync(OwnerCall call, CancellationToken cancellationToken)
     {
-        // 2a. What was moved is asked of the member that was named.
+        // 2a. Resend redirected items to the members that the redirects name.
         await FollowAsync(call, cancellationToken);
 
-        // 2b. What was lost with a member is asked of the one that answers now, which may have given the slot away.
+        // 2b. Resend items whose member was unreachable to the member that serves the slot now. That member may
+        // redirect them again.
         for (int i = 0; i < LostMembers.MostTries && Array.Exists(call.Answers, static answer => answer.IsLost); i++)
         {
             List<Batch<OwnerTarget>> next = await _lost.NextAsync(call, cancellationToken);
@@ -182,7 +195,8 @@ internal sealed class GroupCaller(
             await FollowAsync(call, cancellationToken);
         }
 
-        // 2c. What still has no answer is an error that says so.
+        // 2c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
+        // error, because that attempt may have been applied.
         for (int i = 0; i < call.Answers.Length; i++)
         {
             Answer answer = Failures.Settle(call.Answers[i]);
@@ -191,7 +205,8 @@ internal sealed class GroupCaller(
         }
     }
 
-    // While a slot changes hands, the member that was named may name another one.
+    // Follows redirects until none is left or the deadline passes. During a slot migration the redirect target can
+    // redirect again, so back off exponentially from the third redirect on.
     private async ValueTask FollowAsync(OwnerCall call, CancellationToken cancellationToken)
     {
         TimeSpan pause = ShortestPause;
@@ -208,6 +223,7 @@ internal sealed class GroupCaller(
         }
     }
 
+    /// <summary>Serves the items that are in the near cache, and groups the other items by target member.</summary>
     private List<Batch<OwnerTarget>> FirstTry(OwnerCall call) => call.Batches(place =>
     {
         CacheKey key = call.Items[place].Key;

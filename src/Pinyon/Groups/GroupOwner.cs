@@ -13,25 +13,33 @@ using Pinyon.Store;
 
 namespace Pinyon.Groups;
 
-/// <summary>One group at this node: one read and one write, for callers of this node and for other members.</summary>
+/// <summary>
+/// The part of a group that is stored on this node. Owns the group's store and components, and serves reads and writes
+/// for local callers and other members alike.
+/// </summary>
 /// <remarks>
-/// A read's caller has decided by its view that this node is the one to answer; a write is decided in
-/// <see cref="Writes"/>, because the view may change while it waits.
+/// The read methods assume that the caller has already checked that this node serves the key. <see cref="Writes"/>
+/// checks ownership itself, because the cluster view can change while a write is waiting.
 /// </remarks>
 internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 {
     private const int SweepWork = 2_000;
 
-    /// <summary>While slots have leftovers: they have to be gone before the slots return.</summary>
+    /// <summary>
+    /// The number of entries to sweep per tick while slots contain invalidated entries. It is high because those
+    /// entries must be removed before the slots migrate back to this node.
+    /// </summary>
     private const int SweepWorkOfSlots = 100_000;
 
-    /// <summary>Of the group's memory, what the floors of its removed tags may take.</summary>
+    /// <summary>The divisor of the group's memory that gives the budget for tag watermarks (1/64).</summary>
     private const int FloorPart = 64;
 
-    /// <summary>Bytes of the rights to load that are granted at a time: about 15,000 of them.</summary>
+    /// <summary>The memory limit for active load leases, in bytes. It allows about 15,000 leases.</summary>
     private const int MaxRightsBytes = 8 << 20;
 
-    /// <summary>Timers wait no longer, nor does a caller.</summary>
+    /// <summary>
+    /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
+    /// </summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromDays(1);
 
     private readonly NodeContext _node;
@@ -46,13 +54,13 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
     private readonly Lock _ticking = new();
     private readonly ReadThrough? _loads;
 
-    /// <summary>Makes the group, without entries.</summary>
-    /// <param name="options">What it is.</param>
-    /// <param name="memory">Its bytes, for everything.</param>
-    /// <param name="replicaTimeout">How long a write waits for replicas.</param>
-    /// <param name="views">The cluster.</param>
-    /// <param name="moves">Slots on their way to other members.</param>
-    /// <param name="node">This node.</param>
+    /// <summary>Creates the empty local store of a group and connects its components.</summary>
+    /// <param name="options">The group's options.</param>
+    /// <param name="memory">The group's total memory budget, in bytes.</param>
+    /// <param name="replicaTimeout">The time that a write waits for replicas.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="moves">The slot migrations from this node that are in progress.</param>
+    /// <param name="node">The node's shared clocks, counters and logger.</param>
     public GroupOwner(
         GroupOptions options,
         long memory,
@@ -62,7 +70,8 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         NodeContext node)
     {
         Name = options.Name;
-        (_node, _views) = (node, views);
+        _node = node;
+        _views = views;
         _memory = memory;
         bool hasCopies = options.EnableNearCache && GroupCopies.IsLargeEnough(memory);
         long entryBytes = (hasCopies ? GroupCopies.EntryBytes(memory) : memory) - memory / FloorPart;
@@ -104,34 +113,34 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 
     public GroupCounters Counters { get; } = new();
 
-    /// <summary>The one way of every write.</summary>
+    /// <summary>The pipeline through which every write to this group passes.</summary>
     public GroupWrites Writes { get; }
 
-    /// <summary>Hides what is cleared, and what changes of the cluster take.</summary>
+    /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
     public GroupClears Clears { get; }
 
-    /// <summary>What was cleared.</summary>
+    /// <summary>The group's invalidation watermarks, which record clears and tag removals.</summary>
     public EntryFloors Floors => _floors;
 
-    /// <summary>The loads that callers run themselves.</summary>
+    /// <summary>The load leases that this node has granted to callers that run their own factories.</summary>
     public LoadRights Rights { get; }
 
-    /// <summary>Its hot copies; null if it has none.</summary>
+    /// <summary>The group's near cache and lease-holder tracking, or null if near caching is disabled.</summary>
     public GroupCopies? Copies { get; }
 
-    /// <summary>What other members keep of it, or have missed.</summary>
+    /// <summary>Sends this group's writes to its replicas, including writes that a replica missed.</summary>
     public GroupReplicas Replicas { get; }
 
-    /// <summary>Its part in giving slots away.</summary>
+    /// <summary>Streams this group's entries to another member during a slot migration.</summary>
     public SlotPass Slots { get; }
 
-    /// <summary>The keys that it has here.</summary>
+    /// <summary>Lists and counts the keys that this node owns in the group.</summary>
     public KeyScan Keys { get; }
 
-    /// <summary>Whether what is missing is loaded.</summary>
+    /// <summary>Whether the group has a loader for missing keys.</summary>
     public bool HasLoader => _loads is not null;
 
-    /// <summary>Where its loader runs; null if it has none.</summary>
+    /// <summary>The scheduler on which the group's loader runs, or null if the group has no loader.</summary>
     public TaskScheduler? LoadThreads => _loads?.Threads;
 
     public GroupStatistics Statistics => new()
@@ -156,11 +165,17 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
     /// <inheritdoc cref="EntryStore.Hottest"/>
     public IReadOnlyList<HotKey> Hottest(int count) => _store.Hottest(count, _node.Time.Now);
 
-    // ── The read: look; if it is missing and the group has a loader, join or start the flight, look again, load, keep.
+    // The read path: look the key up. On a miss in a group with a loader, look it up again under the key's lock, then
+    // join or start a single-flight load, which stores the result.
 
-    /// <summary>Looks a key up; never waits.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="longest">An entry that has more bytes is not read.</param>
+    /// <summary>
+    /// Looks up a key in the local store without waiting or loading. A hit is counted, and starts a background refresh
+    /// if one is due.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="longest">
+    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLong"/>.
+    /// </param>
     public EntryLook Look(in CacheKey key, int longest = int.MaxValue)
     {
         EntryLook look = _reader.Look(key, longest);
@@ -168,11 +183,15 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         return look;
     }
 
-    /// <summary>Whether anything is stored for a key. Copies nothing.</summary>
+    /// <summary>
+    /// Returns whether the store has any bytes for <paramref name="key"/>, without copying the value.
+    /// </summary>
     public bool Has(in CacheKey key) => _reader.LengthOf(key) > 0;
 
-    /// <summary>Answers a get without the value, if its sender has that already.</summary>
-    /// <returns>Null: it has not.</returns>
+    /// <summary>
+    /// Handles a conditional get: checks whether the requester's cached version of the entry is still current.
+    /// </summary>
+    /// <returns>An "unchanged" result without the value, or null if the requester needs the value.</returns>
     public PeerResult? Confirm(in PeerItem item)
     {
         if (item.Expected == 0) return null;
@@ -182,17 +201,16 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         return PeerResults.Of(look) with { Status = PeerStatus.Unchanged };
     }
 
-    /// <summary>Looks again, and loads what is not there. Only in a group with a loader.</summary>
-    /// <param name="keys">The keys, together so that a batch loader gets them in one call.</param>
-    /// <param name="patience">How long the caller can wait.</param>
-    /// <param name="cancellationToken">Cancels the wait; a shared load keeps running for other callers.</param>
-    /// <returns>An outcome for each key. The caller may continue on the thread of a load, and must not block it.
-    /// </returns>
+    /// <summary>Looks up each key again and loads the missing keys. Requires a group with a loader.</summary>
+    /// <param name="keys">The keys, passed together so that a batch loader receives them in one call.</param>
+    /// <param name="patience">The maximum time that the caller waits.</param>
+    /// <param name="cancellationToken">Cancels the wait. A shared load continues for its other callers.</param>
+    /// <returns>One outcome per key. The caller may resume on a loader thread and must not block that thread.</returns>
     public ValueTask<LoadOutcome[]> LoadAsync(
         IReadOnlyList<CacheKey> keys, TimeSpan patience, CancellationToken cancellationToken) =>
         _loads!.LoadAsync(keys, patience < LongestWait ? patience : LongestWait, cancellationToken);
 
-    /// <summary>Looks a key up whose value is long: it is read where it lies, in pieces.</summary>
+    /// <summary>Looks up a large value and returns it as a stream that reads directly from the store.</summary>
     public EntryLook Open(in CacheKey key)
     {
         EntryLook look = _longValues.Reads.Open(key);
@@ -200,7 +218,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         return look;
     }
 
-    /// <summary>Touches a key's entry, which renews its time to idle, and tells all but the value.</summary>
+    /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>
     public PeerResult Touch(in CacheKey key)
     {
         EntryLook look = _reader.Peek(key, out KeptEntry kept);
@@ -209,11 +227,14 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
             : new PeerResult(PeerStatus.NotFound);
     }
 
-    /// <summary>Tells of a key's entry all but the value: whether it is hot, and the holders of its copies.</summary>
+    /// <summary>
+    /// Returns diagnostic data for a key: the entry's metadata, whether the key is hot, and the names of the members
+    /// that have it in their near caches.
+    /// </summary>
     public PeerResult Explain(in CacheKey key)
     {
         EntryLook look = _reader.Peek(key, out _);
-        _hot.Tick(_node.Time.Now);   // a group without copies measures only here
+        _hot.Tick(_node.Time.Now); // Without a near cache, nothing else updates the set of hot keys.
         PeerResult result = look.State is EntryState.Found ? PeerResults.Of(look) : new PeerResult(PeerStatus.NotFound);
         return result with
         {
@@ -230,7 +251,7 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
         if (look.IsRefreshDue) _loads?.Refresh(key);
     }
 
-    // ── What loads bring, and upkeep.
+    // Load notifications and periodic maintenance.
 
     /// <inheritdoc/>
     void IFlightObserver.Landed(Flight flight) => Copies?.Revoker.EndOvertaken(flight.Key);
@@ -238,10 +259,12 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
     /// <inheritdoc/>
     void IFlightObserver.Ended(IReadOnlyList<Flight> flights) => Replicas.Begin(flights);
 
-    /// <summary>Returns the memory of what has expired or was cleared.</summary>
+    /// <summary>
+    /// Runs periodic maintenance: frees the memory of expired and invalidated entries, and drops expired leases.
+    /// </summary>
     public void Tick(int maxWork)
     {
-        if (!_ticking.TryEnter()) return;   // the last one takes longer than the time between two
+        if (!_ticking.TryEnter()) return; // Skip this tick if the previous tick is still running.
         try
         {
             _store.Tick(_node.Time.Now, maxWork);
@@ -259,7 +282,8 @@ internal sealed class GroupOwner : IFlightObserver, IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        // From the last to the first, each whatever becomes of the others.
+        // Dispose the components in reverse order of creation. The using declarations dispose each one even if another
+        // throws.
         using EntryStore store = _store;
         await using GroupCopies? copies = Copies;
         using GroupReplicas replicas = Replicas;

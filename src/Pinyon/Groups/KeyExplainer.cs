@@ -6,10 +6,12 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups;
 
-/// <summary>Tells where a key belongs, and what its owner has of it.</summary>
+/// <summary>
+/// Builds a <see cref="KeyExplanation"/> from this node's slot table and the entry's metadata at the key's owner.
+/// </summary>
 internal sealed class KeyExplainer(GroupCaller caller, ViewPublisher views, NodeContext node)
 {
-    /// <summary>How many members after the owner are named.</summary>
+    /// <summary>The number of fallback nodes that an explanation lists after the owner.</summary>
     private const int NextOwners = 2;
 
     public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)

@@ -7,7 +7,10 @@ using Pinyon.Peers.Batches;
 
 namespace Pinyon.Groups;
 
-/// <summary>Answers the items of a request that this node is to answer itself, as other members would.</summary>
+/// <summary>
+/// Executes the items of a local caller's request that this node serves itself, with the same semantics as a request
+/// from another member.
+/// </summary>
 internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeContext node)
 {
     public async ValueTask AnswerAsync(OwnerCall call, Batch<OwnerTarget> batch, CancellationToken cancellationToken)
@@ -36,7 +39,8 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
         };
         if (!call.Opens && results[0].Stream is not null)
         {
-            results[0] = await results[0].ReadToEndAsync(cancellationToken);   // the old value of an update
+            // Buffer the large previous value that an update returned as a stream.
+            results[0] = await results[0].ReadToEndAsync(cancellationToken);
         }
 
         for (int i = 0; i < results.Length; i++)
@@ -45,8 +49,10 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
         }
     }
 
-    /// <summary>Answers what another member has, or will give to this one in a moment. Writes find that out at the
-    /// gate.</summary>
+    /// <summary>
+    /// Records a redirect for each item whose slot is currently served by another member, and returns the indexes of
+    /// those items. Writes make this check at the write barrier instead.
+    /// </summary>
     private List<int> Moved(OwnerCall call, Batch<OwnerTarget> batch, in PeerHeader header)
     {
         ClusterView view = views.Current;
@@ -84,7 +90,7 @@ internal sealed class LocalAnswers(GroupOwner owner, ViewPublisher views, NodeCo
         }
         finally
         {
-            if (waits) await Task.Yield();   // the caller may block, but not the thread of a load
+            if (waits) await Task.Yield(); // Leave the loader's thread, because the caller's continuation may block.
         }
     }
 }

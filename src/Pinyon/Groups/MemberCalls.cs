@@ -9,30 +9,33 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups;
 
-/// <summary>Asks every member to do what concerns all keys of a group.</summary>
+/// <summary>Sends a group-wide operation, either a clear or a tag removal, to every member.</summary>
 internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeContext node)
 {
-    // Each member raises a floor of its own, by its own clock. What an owner's floor hides could be above a replica's,
-    // if it arrives there after the clear (R8, R9):
+    // A broadcast has two rounds. In the first, each member raises its invalidation watermark to its own clock. That
+    // alone is not enough: an entry that the owner has invalidated can reach a replica later, with a version above the
+    // replica's watermark:
     //
-    //   owner                     replica, whose clock is behind
-    //   x = 1, version 7 ────┐
-    //   clear: floor 8       │    clear: floor 5
-    //                        └──► 7 is kept, and would be read when the owner is gone
+    //   owner                        replica, whose clock is behind
+    //   x = 1, version 7 ───────┐
+    //   clear: watermark 8      │    clear: watermark 5
+    //                           └──► version 7 is stored, and would be read if the owner failed
     //
-    // So the call goes to all members once more, with the highest of these floors. Then all have the same one, and each
-    // issues above it: what members tell each other of their floors later (NodeFloors) hides no later write.
+    // The second round therefore sends the highest watermark to all members. Afterwards they share one watermark and
+    // issue only versions above it, so a later exchange of watermarks (NodeFloors) cannot invalidate a newer write.
 
-    // Members may join and leave, and slots move. One that joined during the call is asked too, because it may keep
-    // what was written before. One that has left answers for its slots until it has given them away.
+    // The membership can change during a broadcast. A member that joins meanwhile is included, because it may already
+    // store older entries. A member that is leaving is included until it has migrated its slots.
 
     /// <summary>
-    /// Whether members that are down are no failure, unless all owners are. They get the floor when a link opens (R8).
+    /// Whether the broadcast succeeds even though some members are down, provided that at least one slot owner is up. A
+    /// skipped member receives the watermark when it reconnects.
     /// </summary>
     public bool SkipsLost { get; init; }
 
+    /// <summary>Executes a clear or a tag removal on every member, including this node.</summary>
     /// <exception cref="CacheException">
-    /// Some members failed, and the message names them; all others have done it.
+    /// The operation failed on the members that the message lists. It succeeded on all other members.
     /// </exception>
     public async ValueTask AskAllAsync(
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
@@ -52,7 +55,10 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         if (watch is not null) watch.Result = RequestWatch.Done;
     }
 
-    /// <summary>Passes on what another member asks of all: it may not know all of them yet.</summary>
+    /// <summary>
+    /// Relays another member's broadcast to all members in this node's view, because the sender's view may be
+    /// incomplete.
+    /// </summary>
     public Task PassOnAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(request.Patience, node.TimeProvider);
@@ -61,14 +67,15 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
             views.Holders.Select(link => AskAsync(link, request, deadline, cancellationToken).AsTask()));
     }
 
-    /// <param name="request">What to do.</param>
+    /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
+    /// <param name="request">The clear or tag removal.</param>
     /// <param name="failed">
-    /// Members that have not done it. Those that are here already are not asked again: the first request may still
-    /// arrive (R5).
+    /// Collects the members on which the request failed. Members that are already listed are skipped, because their
+    /// earlier request may still arrive.
     /// </param>
-    /// <param name="deadline">When it has to be over.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The highest of their floors.</returns>
+    /// <param name="deadline">The time by which the round must complete.</param>
+    /// <param name="cancellationToken">Cancels waiting for replies.</param>
+    /// <returns>The highest watermark that any member reported.</returns>
     private async ValueTask<ulong> AskAllAsync(
         PeerRequest request, ConcurrentQueue<Failed> failed, Deadline deadline, CancellationToken cancellationToken)
     {
@@ -88,7 +95,7 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         {
             Answer answer = Failures.Settle(await AskAsync(link, request, deadline, cancellationToken));
 
-            // Applications that own nothing have different groups, and keep nothing of the other ones.
+            // A lite member may have different groups. If it lacks this group, it has nothing to invalidate.
             if (link.Member.Weight == 0 && answer.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
             if (answer.Error is { } error) failed.Enqueue(new Failed(link, error));
             return answer.Result.Version;
@@ -101,9 +108,10 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         }
     }
 
-    // A member may be lost to this node alone. So another one passes the call on, as it does when rings differ. Or it
-    // is just coming back, and received the floors before this one was raised. So it is sent the floor, which is never
-    // too late.
+    // Makes a best effort to deliver the watermark to members that did not reply. Such a member may be unreachable only
+    // from this node, so another member is asked to relay the request (ring 0 forces the relay). Or the member may be
+    // reconnecting and have received the watermarks just before this one was raised, so the watermark is also sent to
+    // it directly, without a deadline.
     private async Task ReachLostAsync(PeerRequest request, Failed[] failed, CancellationToken cancellationToken)
     {
         MemberLink[] lost = [.. failed.Select(member => member.Link)];
@@ -122,7 +130,8 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         await pings;
     }
 
-    // A silent member may have used up the time, and is skipped only after the others have tried to reach it.
+    // Returns a fresh deadline for the follow-up requests. An unresponsive member may have used up the original
+    // deadline, and may be skipped only after the other members have tried to reach it.
     private Deadline NewDeadline() => Deadline.After(views.LongestFarewell, node.TimeProvider);
 
     private PeerHeader HeaderFor(Deadline deadline)
@@ -133,7 +142,8 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
 
     private bool Counts(Failed member) => views.Holders.Contains(member.Link) && !(SkipsLost && MaySkip(member.Link));
 
-    // The copies of a member that owns nothing were ended by their owners.
+    // Returns whether a failed member can be ignored: either it is a lite member, whose near-cache entries the owners
+    // have already invalidated, or it is down while some slot owner is still up.
     private bool MaySkip(MemberLink link) => link.Member.Weight == 0
         || (link.State is LinkState.Down && !(SlotSet.All - views.Current.Lost).IsEmpty);
 
@@ -159,14 +169,16 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
                 return answer;
             }
 
-            // Its clock is ahead of this node's, and came with the answer (R5).
+            // The member rejected the request as past its deadline because its clock is ahead. Retry with a deadline
+            // based on the clock value in its reply.
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, answer.Result.Version), deadline.Remaining);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
         }
     }
 
-    /// <exception cref="CacheException">There are members that failed.</exception>
+    /// <summary>Throws an exception that lists the failed members, unless <paramref name="failed"/> is empty.</summary>
+    /// <exception cref="CacheException">At least one member failed.</exception>
     public static void Judge(IReadOnlyList<Failed> failed)
     {
         if (failed.Count == 0) return;
@@ -174,10 +186,11 @@ internal sealed class MemberCalls(GroupOwner owner, ViewPublisher views, NodeCon
         Failed[] sorted = [.. failed.OrderBy(member => member.Link.Member.Name, StringComparer.Ordinal)];
         string names = string.Join(", ", sorted.Select(member => member.Link.Member.Name));
         CacheException first = sorted[0].Error;
-        throw new CacheException(
-            first.Failure, $"Not done at {names}; done at all other members. First reason: {first.Message}", first);
+        string message = $"The operation failed on {names}; it succeeded on all other members. "
+            + $"First error: {first.Message}";
+        throw new CacheException(first.Failure, message, first);
     }
 
-    /// <summary>A member that has not done it, and why.</summary>
+    /// <summary>A member on which a broadcast failed, and the error.</summary>
     public readonly record struct Failed(MemberLink Link, CacheException Error);
 }

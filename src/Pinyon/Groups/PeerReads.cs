@@ -9,35 +9,44 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Groups;
 
-/// <summary>Answers the gets and loads of other members.</summary>
-/// <param name="budget">Counts the bytes of replies before they are copied.</param>
-/// <param name="node">This node.</param>
+/// <summary>Serves get and load requests from other members, and bounds the memory that each reply uses.</summary>
+/// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class PeerReads(MessageBudget budget, NodeContext node)
 {
-    // A reply is bounded, whatever the values are. Values of several keys are copied, until the reply is full; the rest
-    // is "not sent", and asked for again. A long value is lent by the store and sent in pieces, and only as the first
-    // of its reply. So each reply answers its first item at least.
+    // The size of a reply is bounded regardless of the values. Values are copied into the reply until it is full; the
+    // remaining items get the status "not sent", and the sender requests them again. A large value is streamed from
+    // pinned store memory, and only as the first item of a reply. Every reply therefore resolves at least its first
+    // item.
 
-    /// <summary>Bytes of copied values after which a reply is full.</summary>
+    /// <summary>The number of value bytes after which a reply is full and takes no further values.</summary>
     public const int FullReply = 4 << 20;
 
-    /// <summary>The longest value that is copied among others.</summary>
+    /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
     private const int LongestOfMany = 1 << 20;
 
     private const int MostDelayed = 4_096;
 
-    /// <summary>How long a load goes on after its member has cancelled it. A node that was frozen finds many cancelled
-    /// requests for one key, and would start a load for each (P2).</summary>
+    /// <summary>
+    /// The time that a load continues after the requesting member has cancelled it. A node that resumes after a freeze
+    /// finds many cancelled requests for one key, and without this delay would start a separate load for each.
+    /// </summary>
     private static readonly TimeSpan CancelDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>Keys whose loads go on in this way.</summary>
+    /// <summary>The number of keys whose loads are still running after their requests were cancelled.</summary>
     private int _delayed;
 
-    /// <param name="group">The group.</param>
-    /// <param name="view">The view by which this node answers.</param>
-    /// <param name="request">A get or a load.</param>
-    /// <param name="holder">The sender's lease, if it may keep copies.</param>
-    /// <param name="cancellationToken">Cancels the wait for loads and for room.</param>
+    /// <summary>
+    /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
+    /// message budget that they occupy.
+    /// </summary>
+    /// <param name="group">The group to read from.</param>
+    /// <param name="view">The cluster view that decides which slots this node serves.</param>
+    /// <param name="request">A get or load request.</param>
+    /// <param name="holder">
+    /// The sender's read lease, or null if the sender must not put the results in its near cache.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for loads and for the message budget.</param>
     public async ValueTask<(PeerResult[] Results, BudgetShare Share)> AnswerAsync(
         GroupOwner group,
         ClusterView view,
@@ -51,8 +60,10 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
         BudgetShare share = BudgetShare.None;
         try
         {
-            // 1. Look up what is here. What goes beyond a short message is counted before it is copied.
-            (int full, int longest) = (MessageBudget.Free, PeerResult.LongestInMemory);
+            // 1. Look up the keys in the local store. Before the reply outgrows a small message, reserve space in the
+            //    message budget.
+            int full = MessageBudget.Free;
+            int longest = PeerResult.LongestInMemory;
             bool mayTakeMore = request.Items.Length > 1;
             while (answer.Next < answer.Results.Length)
             {
@@ -64,7 +75,12 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
                     mayTakeMore = false;
                     share = await budget.EnterAsync(FullReply + LongestOfMany, request.Patience, cancellationToken)
                         ?? share;
-                    if (share != BudgetShare.None) (full, longest) = (FullReply, LongestOfMany);
+                    if (share != BudgetShare.None)
+                    {
+                        full = FullReply;
+                        longest = LongestOfMany;
+                    }
+
                     continue;
                 }
 
@@ -75,7 +91,8 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
                 }
             }
 
-            // 2. Lend the first value if it is long. Only a first level keeps a copy of that.
+            // 2. If the first value is too large to copy, stream it from the store. Only an L1 cache may retain such a
+            //    value.
             if (answer.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isCopied = request.Items[0].IsHot && TryGrant(group, holder, request.Items[0]);
@@ -83,7 +100,7 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
                 answer.SetFirst(IsLoaded(group, request, look) ? null : Copied(PeerResults.Of(look), isCopied));
             }
 
-            // 3. Load what is missing. It is in memory then, and counted until it is sent.
+            // 3. Load the missing keys, and charge the loaded values to the message budget until the reply is sent.
             if (answer.Missing is { } missing)
             {
                 if (request.Header.StandIn > 0) StandIn.PingBefore(view, request);
@@ -102,8 +119,8 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
         }
     }
 
-    // All keys at once, so that a batch loader sees them together. It joins and starts loads of this node alone, so two
-    // members that each take the other for the owner cannot wait for each other (R1).
+    // Loads all missing keys in one call, so that a batch loader receives them together. Only local loads are joined or
+    // started, so two members that each consider the other to be the owner cannot deadlock.
     private async ValueTask<LoadOutcome[]> LoadAsync(
         GroupOwner group, PeerRequest request, List<int> places, CancellationToken cancellationToken)
     {
@@ -141,7 +158,8 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             return moved;
         }
 
-        // The holder of a copy is noted before the store is read (CopyTable).
+        // Register the lease holder before reading the store, so that a concurrent write cannot miss the holder (see
+        // CopyTable).
         bool isCopied = TryGrant(group, holder, item);
         if (group.Confirm(item) is { } unchanged) return Copied(unchanged, isCopied);
         EntryLook look = group.Look(key, longest);
@@ -158,21 +176,27 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
     private static bool IsLoaded(GroupOwner group, PeerRequest request, in EntryLook look) =>
         look.IsMissing && request.Operation is PeerOperation.Load && group.HasLoader;
 
-    /// <summary>The results of a request so far.</summary>
+    /// <summary>
+    /// Collects the results for one read request, and tracks their size and the keys that must be loaded.
+    /// </summary>
     private sealed class Answers(int count)
     {
         public PeerResult[] Results { get; } = new PeerResult[count];
 
-        /// <summary>The item whose turn it is.</summary>
+        /// <summary>The index of the next item to look up.</summary>
         public int Next { get; private set; }
 
-        /// <summary>Bytes of values in memory.</summary>
+        /// <summary>The total size of the values that have been copied into the results, in bytes.</summary>
         public long Bytes { get; private set; }
 
-        /// <summary>The items that have to be loaded; null: none.</summary>
+        /// <summary>The indexes of the items that must be loaded, or null if there are none.</summary>
         public List<int>? Missing { get; private set; }
 
-        /// <param name="result">The next result; null: it has to be loaded.</param>
+        /// <summary>
+        /// Appends the result for the next item. If the first item is too large to copy, all other items are marked as
+        /// "not sent".
+        /// </summary>
+        /// <param name="result">The lookup result, or null if the item must be loaded.</param>
         public void Add(in PeerResult? result)
         {
             if (result is { } known) Set(Next, known);
@@ -181,7 +205,10 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             if (isLong) End();
         }
 
-        /// <summary>Replaces the result of a long value; null: it has ended, and has to be loaded.</summary>
+        /// <summary>
+        /// Replaces the first result after a large value was opened. Null means that the entry has disappeared
+        /// meanwhile and must be loaded.
+        /// </summary>
         public void SetFirst(in PeerResult? result)
         {
             if (result is { } known) Set(0, known);
@@ -194,7 +221,10 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             Bytes += result.Value.Length;
         }
 
-        /// <summary>Takes what was loaded, until the reply is full.</summary>
+        /// <summary>
+        /// Stores the outcomes of the loads as results. Once the reply is full, the remaining items are marked as "not
+        /// sent".
+        /// </summary>
         public void Take(List<int> places, LoadOutcome[] loaded)
         {
             for (int i = 0; i < loaded.Length; i++)
@@ -204,13 +234,16 @@ internal sealed class PeerReads(MessageBudget budget, NodeContext node)
             }
         }
 
-        /// <summary>All that is left is not sent.</summary>
+        /// <summary>Marks all remaining items as "not sent", so that the sender requests them again.</summary>
         public void End()
         {
             while (Next < Results.Length) Results[Next++] = new PeerResult(PeerStatus.NotSent);
         }
 
-        /// <summary>There is no room for the values.</summary>
+        /// <summary>
+        /// Replaces every result that carries a value with "busy", because the message budget has no space for the
+        /// values.
+        /// </summary>
         public BudgetShare Refuse()
         {
             for (int i = 0; i < Results.Length; i++)

@@ -4,7 +4,9 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups;
 
-/// <summary>What looks and loads end with, in the words of peers.</summary>
+/// <summary>
+/// Converts the results of local lookups and loads to the <see cref="PeerResult"/> values that replies carry.
+/// </summary>
 internal static class PeerResults
 {
     public static PeerResult Of(in EntryLook look) => look.State switch

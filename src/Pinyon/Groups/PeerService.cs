@@ -11,15 +11,15 @@ using Pinyon.Peers.Details;
 namespace Pinyon.Groups;
 
 /// <summary>
-/// Answers what other members ask, through the same read and write as this node's callers. What it is asked for a key
-/// is never sent on (R1).
+/// Dispatches requests from other members to the same read and write paths that local callers use. A request for a key
+/// is served or redirected, but never forwarded.
 /// </summary>
-/// <param name="groups">The groups of this node.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="gives">Slots that this node has, and others shall own.</param>
-/// <param name="takes">Slots that this node shall own.</param>
-/// <param name="budget">Counts the bytes of replies before they are copied.</param>
-/// <param name="node">This node.</param>
+/// <param name="groups">This node's groups, by name.</param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="gives">Migrates slots from this node to their new owners.</param>
+/// <param name="takes">Imports the slots that are assigned to this node.</param>
+/// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
+/// <param name="node">The node's shared clocks, counters and logger.</param>
 internal sealed class PeerService(
     FrozenDictionary<string, GroupOwner> groups,
     ViewPublisher views,
@@ -29,7 +29,10 @@ internal sealed class PeerService(
     NodeContext node)
     : IPeerHandler
 {
-    /// <summary>What measurements call a group that this node does not have: strangers must not choose tags.</summary>
+    /// <summary>
+    /// The metric tag for requests that name a group that this node does not have. A fixed value prevents remote
+    /// senders from creating arbitrary tag values.
+    /// </summary>
     private const string UnknownGroup = "unknown";
 
     private const int MaxLoggedName = 100;
@@ -46,7 +49,7 @@ internal sealed class PeerService(
 
     public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        // The group is looked up here, once.
+        // Resolve the view and the group once for the whole request.
         ClusterView view = views.Current;
         GroupOwner? group = groups.GetValueOrDefault(request.Group);
         node.Counters.PeerRequests.Add(1);
@@ -77,7 +80,9 @@ internal sealed class PeerService(
         };
         LeaseGrant lease = views.Leases.End(holder, request);
         if (watch is not null) watch.Result = RequestWatch.Answered;
-        ulong ring = takes.HasBegun ? view.Ring : 0;   // so that others go on asking its stand-ins (R6)
+        // Report ring checksum 0 until this node has started to join, so that other members continue to use its
+        // fallback nodes.
+        ulong ring = takes.HasBegun ? view.Ring : 0;
         return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
             Share = share,
@@ -85,7 +90,8 @@ internal sealed class PeerService(
         };
     }
 
-    // Members may have different groups: the owner may have this one.
+    // Builds the results for a group that this node does not have. Keys that another member owns are still redirected,
+    // because members can have different groups and the owner may have this one.
     private PeerResult[] WithoutGroup(ClusterView view, PeerRequest request)
     {
         if (view.Self.Weight > 0)
@@ -107,8 +113,8 @@ internal sealed class PeerService(
         return [.. request.Items.Select(_ => new PeerResult(PeerStatus.Found))];
     }
 
-    // The sender may not know yet of a member that already holds slots. So while two members see different rings, what
-    // one of them clears goes to all that the other one knows, too.
+    // Applies a clear or a tag removal. If the sender's ring differs, the sender may not know every member that has
+    // slots, so this node also relays the request to all members in its own view.
     private async ValueTask<PeerResult[]> ClearAsync(
         GroupOwner group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
@@ -122,7 +128,8 @@ internal sealed class PeerService(
         return results;
     }
 
-    // Explains or touches. Answers to explain name the holders of copies, which may fill a reply.
+    // Serves an explain or touch request. Explain results list the lease holders and can be large, so the reply is
+    // limited in size and charged to the message budget.
     private async ValueTask<(PeerResult[] Results, BudgetShare Share)> TellAsync(
         GroupOwner group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
@@ -131,10 +138,19 @@ internal sealed class PeerService(
         for (int i = 0; i < results.Length; i++)
         {
             CacheKey key = request.Items[i].Key;
-            results[i] = IsMoved(view, request, key, out PeerResult moved) ? moved
-                : bytes >= PeerReads.FullReply ? new PeerResult(PeerStatus.NotSent)
-                : request.Operation is PeerOperation.Touch ? group.Touch(key)
-                : group.Explain(key);
+            if (IsMoved(view, request, key, out PeerResult moved))
+            {
+                results[i] = moved;
+            }
+            else if (bytes >= PeerReads.FullReply)
+            {
+                results[i] = new PeerResult(PeerStatus.NotSent);
+            }
+            else
+            {
+                results[i] = request.Operation is PeerOperation.Touch ? group.Touch(key) : group.Explain(key);
+            }
+
             bytes += results[i].Value.Length;
             if (ItemTurns.EndsAt(i) && await ItemTurns.NextAsync(cancellationToken))
             {

@@ -7,19 +7,21 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Groups;
 
-/// <summary>Walks over the keys of a group, member by member.</summary>
+/// <summary>
+/// Lists and counts the keys of a group across the cluster, by querying each member for the keys that it owns.
+/// </summary>
 internal sealed class ScanCalls(GroupCaller caller, ViewPublisher views, NodeContext node)
 {
-    // Each member lists what it owns by its own view, so a key is listed once while the members agree, however many
-    // keep its entry. Members are walked in the order of their names, and a cursor names the one that is next: if that
-    // one has left, the walk goes on with the one after it.
+    // Each member lists only the keys that it owns in its own view, so replicas do not cause duplicates while the
+    // members agree. Members are scanned in name order, and the cursor names the next member. If that member has left,
+    // the scan continues with the member after it.
 
     private const int PageOfAll = 1_000;
 
     private readonly GroupOwner _owner = caller.Owner;
 
-    /// <summary>Lists some keys.</summary>
-    /// <exception cref="CacheException">The member whose turn it is did not answer.</exception>
+    /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
+    /// <exception cref="CacheException">That member did not reply.</exception>
     public async ValueTask<ScanPage> ListAsync(
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
@@ -35,13 +37,22 @@ internal sealed class ScanCalls(GroupCaller caller, ViewPublisher views, NodeCon
 
         bool isMemberDone = page.Next == 0;
         bool isLastMember = place == view.Members.Length - 1;
-        ScanCursor next = !isMemberDone ? new ScanCursor(member.Name, page.Next)
-            : isLastMember ? default
-            : new ScanCursor(view.Members[place + 1].Name, 0);
+        ScanCursor next = default;
+        if (!isMemberDone)
+        {
+            next = new ScanCursor(member.Name, page.Next);
+        }
+        else if (!isLastMember)
+        {
+            next = new ScanCursor(view.Members[place + 1].Name, 0);
+        }
+
         return new ScanPage([.. page.Keys.Select(key => new CacheKey(key))], next);
     }
 
-    /// <summary>Lists all keys; a key may come twice.</summary>
+    /// <summary>
+    /// Enumerates all keys that match <paramref name="pattern"/>, page by page. A key may be returned twice.
+    /// </summary>
     public async IAsyncEnumerable<CacheKey> ListAllAsync(
         KeyPattern pattern, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -54,8 +65,8 @@ internal sealed class ScanCalls(GroupCaller caller, ViewPublisher views, NodeCon
         while (!page.IsLast);
     }
 
-    /// <summary>Counts all keys, at all members at the same time.</summary>
-    /// <exception cref="CacheException">A member did not answer, or there are too many keys for the time.</exception>
+    /// <summary>Counts the keys of all members in parallel, and returns the sum.</summary>
+    /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
     public async ValueTask<long> CountAsync(CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
@@ -86,8 +97,9 @@ internal sealed class ScanCalls(GroupCaller caller, ViewPublisher views, NodeCon
         cancellationToken.ThrowIfCancellationRequested();
         if (view.Find(member.Name) is not { } link)
         {
-            if (deadline.Remaining == default) throw new CacheException(CacheFailure.TimedOut, "Not over in time.");
-            await Task.Yield();   // a long walk over this node's own keys lets others in between
+            if (deadline.Remaining == default) throw new CacheException(CacheFailure.TimedOut, "The scan timed out.");
+            // Yield between pages, so that a long scan of local keys does not monopolize the thread.
+            await Task.Yield();
             return _owner.Keys.Step(view, scan);
         }
 
@@ -107,17 +119,20 @@ internal sealed class ScanCalls(GroupCaller caller, ViewPublisher views, NodeCon
             throw Failures.From(exception, PeerOperation.Scan, item);
         }
 
-        // Positions grow, so that a member cannot keep its callers walking for ever.
+        // Require the position to increase, so that a faulty member cannot make the scan loop forever.
         return answer switch
         {
             { Error: { } error } => throw error,
             { Result.Page: { } page } when page.Next == 0 || page.Next > scan.Position => page,
             _ => throw new CacheException(
-                CacheFailure.BrokenAnswer, $"{member.Name} answered a scan with no page, or with one from before."),
+                CacheFailure.BrokenAnswer, $"{member.Name} sent a scan page that is missing or does not advance."),
         };
     }
 
-    /// <summary>The place of the first member that is not before a name.</summary>
+    /// <summary>
+    /// Returns the index of the first member whose name sorts at or after <paramref name="name"/>, or the member count
+    /// if there is none.
+    /// </summary>
     private static int PlaceOf(ClusterView view, string? name)
     {
         int place = 0;

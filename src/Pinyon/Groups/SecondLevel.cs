@@ -8,7 +8,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups;
 
-/// <summary>A group as the second level of an object cache: reads come with permits to keep them (R4).</summary>
+/// <summary>
+/// Exposes a group as the distributed tier (L2) of an in-process object cache (L1). Reads return a change token that
+/// indicates how long the L1 object remains valid.
+/// </summary>
 internal sealed class SecondLevel(GroupCaller caller, ViewPublisher views, NodeContext node)
 {
     private readonly MemberCalls _members = new(caller.Owner, views, node) { SkipsLost = true };
@@ -20,20 +23,29 @@ internal sealed class SecondLevel(GroupCaller caller, ViewPublisher views, NodeC
     /// <inheritdoc cref="Owned.LoadRights.LoadTime"/>
     public long LoadTime => caller.Owner.Rights.LoadTime;
 
-    /// <summary>What was cleared. Every member has these floors, also one that owns nothing.</summary>
+    /// <summary>
+    /// The group's invalidation watermarks, which record clears and tag removals. Every member has them, including lite
+    /// members.
+    /// </summary>
     public EntryFloors Floors { get; } = caller.Owner.Floors;
 
-    /// <summary>Asks the owner for an entry, and for a copy of it however seldom it is read.</summary>
-    /// <param name="item">The key, with the version and flags of the entry that the caller has already.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>Found, unchanged or not found; without a permit it is good for this read alone.</returns>
-    /// <exception cref="CacheException">The owner could not be asked.</exception>
+    /// <summary>
+    /// Reads an entry from its owner, and requests permission to cache it in L1 even if the key is rarely read.
+    /// </summary>
+    /// <param name="item">The key, with the version and flags of the entry that the caller already has, if any.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>
+    /// The result (found, unchanged or not found) and a change token. If the token is null, the result must not be
+    /// cached.
+    /// </returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<(PeerResult Result, CopyPermit? Permit)> ReadAsync(
         PeerItem item, CancellationToken cancellationToken)
     {
-        // A key of this node needs no lease. A write marks the key's stripe, raises its stamp, and is then applied. If
-        // the stripe is not marked, each write is over, or will raise the stamp that the permit has already read.
+        // A key that this node owns needs no read lease. A write first marks the key's stripe, then increments the
+        // key's change counter, and is then applied. So if the stripe is unmarked after the token was created, every
+        // write has either completed or will still increment the counter and invalidate the token.
         caller.Owner.Counters.Gets.Add(1);
         GroupCopies? copies = item.IsHot ? caller.Owner.Copies : null;
         CopyPermit? permit = copies?.NewPermit(item.Key);
@@ -52,10 +64,10 @@ internal sealed class SecondLevel(GroupCaller caller, ViewPublisher views, NodeC
         PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
         caller.AskAsync(operation, item, cancellationToken);
 
-    /// <summary>Raises a floor at all members that are not down.</summary>
-    /// <param name="tag">The tag; null: the floor of the whole group.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="CacheException">Some members did not do it; the message names them.</exception>
+    /// <summary>Invalidates the entries with a tag, or the whole group, on all reachable members.</summary>
+    /// <param name="tag">The tag to invalidate, or null to clear the whole group.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <exception cref="CacheException">The operation failed on some members, which the message lists.</exception>
     public ValueTask ClearAsync(string? tag, CancellationToken cancellationToken) => tag is null
         ? _members.AskAllAsync(PeerOperation.Clear, default, caller.NewDeadline(), cancellationToken)
         : _members.AskAllAsync(PeerOperation.RemoveTag, new PeerItem(tag), caller.NewDeadline(), cancellationToken);

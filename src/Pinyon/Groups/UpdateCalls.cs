@@ -5,12 +5,15 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Groups;
 
-/// <summary>The caller's side of updates: checks arguments, asks the owner once, and reads its answer.</summary>
+/// <summary>
+/// The caller's side of atomic updates such as increment and append. Validates the arguments, sends the update to the
+/// key's owner and decodes the result.
+/// </summary>
 internal sealed class UpdateCalls(GroupCaller caller)
 {
-    private const string NotWhatWasAsked = "The key's owner answered, but not what it was asked.";
+    private const string NotWhatWasAsked = "The reply from the key's owner does not match the request.";
 
-    private const string NotAboveZero = "A time to live or to idle is more than zero; null means none.";
+    private const string NotAboveZero = "The time to live and the time to idle must be positive or null.";
 
     public async ValueTask<long> IncrementAsync(
         CacheKey key, long delta, CacheValue created, CancellationToken cancellationToken)
@@ -54,7 +57,10 @@ internal sealed class UpdateCalls(GroupCaller caller)
         return OldEntryOf(await AskAsync(item, cancellationToken));
     }
 
-    /// <returns>Whether there was an entry that could be changed so.</returns>
+    /// <summary>
+    /// Changes an entry's time to live, and optionally its time to idle, as <paramref name="kind"/> specifies.
+    /// </summary>
+    /// <returns>True if the entry exists and was changed.</returns>
     public async ValueTask<bool> RetimeAsync(
         CacheKey key,
         PeerUpdateKind kind,
@@ -98,7 +104,7 @@ internal sealed class UpdateCalls(GroupCaller caller)
 
     private static PeerFacts FactsOf(in PeerResult result) => result.Facts ?? throw Unknown();
 
-    // The update was sent, and nothing that came back tells what became of it (R5).
+    // Creates the error for an update that was sent, but whose reply does not show whether it was applied.
     private static CacheException Unknown() =>
-        new(CacheFailure.OutcomeUnknown, $"Whether the write was applied is not known: {NotWhatWasAsked}");
+        new(CacheFailure.OutcomeUnknown, $"The write may or may not have been applied: {NotWhatWasAsked}");
 }

@@ -112,7 +112,7 @@ public sealed class MissedClearTests
     {
         cluster.Set(missing, InProcessLink.Refused);
         CacheException error = await Should.ThrowAsync<CacheException>(ClearAsync(cluster, clearing, isTag));
-        error.Message.ShouldStartWith($"Not done at {missing};");
+        error.Message.ShouldStartWith($"The operation failed on {missing};");
         (await cluster.TextAtAsync(missing)).ShouldBe("old");
         cluster.Set(missing, InProcessLink.Up);
         await cluster.PingAsync();

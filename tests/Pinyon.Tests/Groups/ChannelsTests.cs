@@ -51,7 +51,7 @@ public sealed class ChannelsTests : IAsyncDisposable
         await heard.Task;
         _cluster.Time.Advance(_cluster.RequestTimeout);
 
-        (await Should.ThrowAsync<CacheException>(publish)).Message.ShouldStartWith("Not done at b");
+        (await Should.ThrowAsync<CacheException>(publish)).Message.ShouldStartWith("The operation failed on b");
     }
 
     [Fact]

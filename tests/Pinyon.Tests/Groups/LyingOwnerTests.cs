@@ -127,7 +127,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
             _cluster.On('b').ClearAsync(Cancellation).AsTask());
 
         error.Failure.ShouldBe(CacheFailure.BrokenAnswer);
-        error.Message.ShouldContain("Not done at a");
+        error.Message.ShouldContain("The operation failed on a");
     }
 
     [Fact]

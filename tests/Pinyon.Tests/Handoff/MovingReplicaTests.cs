@@ -159,7 +159,7 @@ public sealed class MovingReplicaTests
     {
         Task clear = cluster.On('a').ClearAsync().AsTask();
         while (!clear.IsCompleted) await cluster.PassAsync(100);
-        clear.Exception.ShouldNotBeNull().Message.ShouldContain("Not done at b");
+        clear.Exception.ShouldNotBeNull().Message.ShouldContain("The operation failed on b");
     }
 
     /// <summary>Lets b learn what it has missed.</summary>

@@ -58,7 +58,7 @@ public sealed class RemovalsTests
             }
             catch (CacheException fault)
             {
-                fault.Message.ShouldContain("Not done at a");
+                fault.Message.ShouldContain("The operation failed on a");
             }
 
             await cluster.PassAsync(3 * EntryTimes.TombstoneLife);

@@ -33,7 +33,7 @@ public sealed class ObservationTests
             [
                 "group=default operation=get result=not_found",
                 "group=default operation=set result=stored",
-                "group=default operation=try_get result=found",
+                "group=default operation=get_if_present result=found",
                 "group=default operation=set result=condition_failed",
                 "group=default operation=get_many result=done",
                 "group=default operation=set_many result=done",

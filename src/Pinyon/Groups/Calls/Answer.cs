@@ -3,37 +3,52 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>What became of one item: its owner's result, or why there is none.</summary>
+/// <summary>
+/// The outcome for one item of a request: either the result from the member that served the item, or an error.
+/// </summary>
 internal readonly record struct Answer(PeerResult Result, CacheException? Error = null)
 {
     /// <summary>
-    /// The place in the order of the item's slot of the member that was asked: 0 = its owner; -1 = another member has
-    /// named it, so this node's view says nothing of it.
+    /// The position of the contacted member in the slot's preference list: 0 for the owner, higher for a fallback node,
+    /// or -1 if the member was the target of a redirect and was not chosen from this node's view.
     /// </summary>
     public int Rank { get; init; }
 
-    /// <summary>The link by which no answer came; null if one came, or a stranger was asked.</summary>
+    /// <summary>
+    /// The link on which the request failed. Null if a reply arrived, or if the request went to a member that is not in
+    /// this node's view.
+    /// </summary>
     public MemberLink? Link { get; init; }
 
-    /// <summary>Whether it was read at a member that stands in for the owner.</summary>
+    /// <summary>Returns whether this is a successful read that a fallback node served instead of the owner.</summary>
     public bool IsStandInRead(PeerOperation operation) => Rank > 0 && Error is null && operation.IsRead();
 
-    /// <summary>Whether another member may have the answer: this one is lost, or it refused (R6).</summary>
+    /// <summary>
+    /// Whether the item is a candidate for failover, because the contacted member was unreachable or was a fallback
+    /// node that refused the write.
+    /// </summary>
     public bool IsLost =>
         ((Rank >= 0 || Link is not null) && Error is { Failure: CacheFailure.OwnerUnreachable }) || IsRefused;
 
-    /// <summary>Whether another member named the one that was asked, and that one is lost and has done nothing.
+    /// <summary>
+    /// Returns whether the target of a redirect was unreachable and the item is safe to resend, because it is a read or
+    /// was never sent.
     /// </summary>
     public bool IsNamedLost(bool isRead) => Rank < 0
         && Error is { Failure: CacheFailure.OwnerUnreachable, InnerException: PeerException fault }
         && (isRead || fault.WasNeverSent);
 
-    /// <summary>The member stands in for the owner, and must not do it in its place.</summary>
+    /// <summary>Whether a fallback node refused to apply the write on behalf of the owner.</summary>
     public bool IsRefused => Error is null && Result.Status is PeerStatus.Refused;
 
-    /// <summary>The member was given up because it was silent; else its connection broke.</summary>
+    /// <summary>
+    /// Whether the request failed because the member stopped responding, as opposed to a broken connection.
+    /// </summary>
     public bool WasSilent => Error is { InnerException: PeerException { IsSilence: true } };
 
-    /// <summary>The member was lost after the item was sent, so it may still do what it was asked.</summary>
+    /// <summary>
+    /// Whether the member became unreachable after the item was sent, so that the member may have applied the write or
+    /// may still apply it.
+    /// </summary>
     public bool MayBeApplied => IsLost && Error is { InnerException: not PeerException { WasNeverSent: true } };
 }

@@ -3,24 +3,29 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>Turns faults between members into the errors that callers get.</summary>
+/// <summary>
+/// Converts transport errors and failure statuses from other members into the <see cref="CacheException"/> that callers
+/// receive.
+/// </summary>
 internal static class Failures
 {
     private const string NotInPlace =
-        "The key's owner cannot be reached, and no other member may write this in its place.";
+        "The key's owner is unreachable, and no fallback node can accept this write.";
 
     /// <summary>
-    /// Why an item has no answer. A conditional write or an update may have been applied nevertheless (R5).
+    /// Converts a transport error into the exception for one item. A conditional write or an update that may have been
+    /// applied becomes <see cref="CacheFailure.OutcomeUnknown"/>.
     /// </summary>
     public static CacheException From(PeerException exception, PeerOperation operation, in PeerItem item)
     {
         if (!WasRefused(exception, item) && operation.DependsOnEntry(item))
         {
-            string message = $"Whether the write was applied is not known: {exception.Message}";
+            string message = $"The write may or may not have been applied: {exception.Message}";
             return new CacheException(CacheFailure.OutcomeUnknown, message, exception);
         }
 
-        // Busy promises that a write was not applied.
+        // "Busy" guarantees that a write was not applied. Here only the reply was rejected and the write may have been
+        // applied, so report a timeout instead.
         if (exception is { WasOfReply: true, Failure: PeerFailure.Busy } && operation.IsWrite())
         {
             return new CacheException(CacheFailure.TimedOut, exception.Message, exception);
@@ -30,13 +35,13 @@ internal static class Failures
     }
 
     /// <summary>
-    /// A result as it came; or the error that it is, if its status is no answer to what was asked of its item.
+    /// Wraps a member's result as the item's outcome. A status that is not valid for the operation becomes an error.
     /// </summary>
     public static Answer Take(in PeerResult result, PeerOperation operation, in PeerItem item)
     {
         if (operation.IsAnswer(item, result.Status)) return new Answer(result);
 
-        string words = $"The member that was asked to {operation} a key answered {result.Status}, which is no answer.";
+        string words = $"The member replied {result.Status}, which is not a valid reply to a {operation} request.";
         return new Answer(default, From(new PeerException(PeerFailure.Broken, words), operation, item));
     }
 
@@ -53,28 +58,38 @@ internal static class Failures
         return new CacheException(failure, exception.Message, exception);
     }
 
-    /// <summary>Turns a result that answers nothing into the error that it is.</summary>
+    /// <summary>
+    /// Converts an outcome with a failure status, such as "moved" or "busy", into an outcome with the matching
+    /// exception. Other outcomes are returned unchanged.
+    /// </summary>
     public static Answer Settle(Answer answer) => answer.Error is not null ? answer : answer.Result.Status switch
     {
         PeerStatus.Moved => Fail(CacheFailure.NoOwner, "The members do not agree on who owns the key."),
-        PeerStatus.Late => Fail(CacheFailure.Late, "The write reached its owner too late; do the clocks agree?"),
-        PeerStatus.TooLarge => Fail(CacheFailure.TooLarge, "The value is larger than its owner can keep."),
-        PeerStatus.NotSent => Fail(CacheFailure.BrokenAnswer, "The key's owner sent a reply without an answer in it."),
+        PeerStatus.Late => Fail(
+            CacheFailure.Late, "The write reached the key's owner after its deadline. Check the members' clocks."),
+        PeerStatus.TooLarge => Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
+        PeerStatus.NotSent => Fail(CacheFailure.BrokenAnswer, "The key's owner sent a reply without a result."),
         PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
         PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(answer.Result.Value.Span)),
-        PeerStatus.Busy => Fail(CacheFailure.Busy, "The key's owner had no time to load it, or no room for its value."),
+        PeerStatus.Busy => Fail(
+            CacheFailure.Busy,
+            "The key's owner is overloaded: it could not start the load in time, or has no free space for the value."),
         PeerStatus.TimedOut => Fail(CacheFailure.TimedOut, "The key was not loaded in time."),
         PeerStatus.Refused => Fail(CacheFailure.OwnerUnreachable, NotInPlace),
-        PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a decimal integer of 64 bits."),
+        PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
         PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
         _ => answer,
     };
 
-    // Too large, or no room for it: of a request, unless the reply brings a value that may be as large.
-    private static bool WasRefused(PeerException exception, in PeerItem item) =>
-        exception.WasNeverSent
-        || (!exception.WasOfReply && exception.Failure is PeerFailure.TooLarge or PeerFailure.Busy
-            && item.Update is not { ReturnsOldValue: true });
+    // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
+    // An update that returns the old value is excluded, because its reply may have caused the rejection.
+    private static bool WasRefused(PeerException exception, in PeerItem item)
+    {
+        if (exception.WasNeverSent) return true;
+
+        bool wasRejected = exception is { WasOfReply: false, Failure: PeerFailure.TooLarge or PeerFailure.Busy };
+        return wasRejected && item.Update is not { ReturnsOldValue: true };
+    }
 
     private static Answer Fail(CacheFailure failure, string message) =>
         new(default, new CacheException(failure, message));

@@ -4,36 +4,46 @@ using Pinyon.Peers.Batches;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>Decides what is asked again after a member was lost, where, and when (R5, R6).</summary>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Decides whether, when and where to retry the items of a request after their member became unreachable.
+/// </summary>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks.</param>
 internal sealed class LostMembers(ViewPublisher views, NodeContext node)
 {
-    // Every link remembers whether its member is down, so what was lost with a member goes where the links say: to the
-    // next member in the slot's order, or to the same one over a new connection. When depends on what was asked:
+    // Each link tracks whether its member is down, and that state selects the target of a retry: the next member in the
+    // slot's preference list, or the same member over a new connection. The time of the retry depends on the request:
     //
-    //   a read, or what was never sent          at once
-    //   a plain write, the process is gone      at once: nothing is left that could apply it
-    //   a plain write, the member is silent     when its first copy is past its limit (AttemptTime). Before, a member
-    //                                           that was frozen would apply it on waking, over what came after it
-    //   a plain write, the connection broke     never, if there is a new one at once: the member may have applied it,
-    //                                           and a second time would undo what others have written in between
-    //   a conditional write or an update        never: its outcome is unknown
+    //   a read, or a request that was never sent   immediately
+    //   a plain write; the process has exited      immediately, because nothing can apply the first attempt any more
+    //   a plain write; the member is unresponsive  after the first attempt's deadline has passed. Any earlier, and
+    //                                              a frozen member could wake up and apply it over newer writes.
+    //   a plain write; the connection broke        never, if the member is reachable again at once: it may have applied
+    //                                              the write, and a retry would undo other callers' later writes
+    //   a conditional write or an update           never, because the outcome is unknown
     //
-    // A stand-in refuses to write while it reaches a member before it. Then that one is pinged from here too: it may
-    // just have come back. If it has not, the stand-in is asked again: it may not have noticed the loss yet.
+    // A fallback node refuses a write while it can reach a member that precedes it in the preference list. This node
+    // then pings that member too, because it may have just recovered. If it is still down, the write is retried at the
+    // fallback node, which may not have detected the failure yet.
 
-    /// <summary>How often a request is asked again at most; the links tell after one or two.</summary>
+    /// <summary>
+    /// The maximum number of failover retries per request. The link states usually settle after one or two.
+    /// </summary>
     public const int MostTries = 6;
 
-    /// <summary>A stand-in that refused is asked again after this.</summary>
+    /// <summary>The delay before retrying a write that a fallback node refused.</summary>
     private static readonly TimeSpan RefusalPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>One attempt of a plain write is not applied later than this after it was sent.</summary>
+    /// <summary>
+    /// The deadline of a single attempt of a plain write, measured from sending. A member does not apply the attempt
+    /// after this time.
+    /// </summary>
     public static readonly TimeSpan AttemptTime = TimeSpan.FromSeconds(1.5);
 
-    /// <summary>Waits until what was lost may be asked again.</summary>
-    /// <returns>What to ask of which members; empty if no other member or no time is left.</returns>
+    /// <summary>
+    /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
+    /// </summary>
+    /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
     public async ValueTask<List<Batch<OwnerTarget>>> NextAsync(OwnerCall call, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> doubtful = [];
@@ -53,7 +63,8 @@ internal sealed class LostMembers(ViewPublisher views, NodeContext node)
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (silent.Count > 0)
         {
-            if (!call.IsShortAndPlain) return [];   // it may be applied until its deadline
+            // A large or conditional write can be applied until the request's deadline, so a retry is never safe.
+            if (!call.IsShortAndPlain) return [];
             long past = call.SentAt + (long)AttemptTime.TotalMilliseconds + 1;
             if (past - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];
             await node.Time.UntilAsync(past, cancellationToken);
@@ -66,7 +77,9 @@ internal sealed class LostMembers(ViewPublisher views, NodeContext node)
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
     }
 
-    /// <summary>Whether it is a write that its member may still apply, or has applied.</summary>
+    /// <summary>
+    /// Returns whether the item is a write that the unreachable member may have applied or may still apply.
+    /// </summary>
     private static bool IsWriteOf(OwnerCall call, in Answer answer) => answer.MayBeApplied && call.Operation.IsWrite();
 
     private static OwnerTarget? NextOf(OwnerCall call, int place, HashSet<MemberLink> broken)

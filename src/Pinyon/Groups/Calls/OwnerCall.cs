@@ -5,52 +5,69 @@ using Pinyon.Peers.Batches;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>A request on its way: what is asked, and what has been answered so far.</summary>
-/// <param name="View">The view when it begins.</param>
-/// <param name="Operation">What to do with each item.</param>
-/// <param name="Items">The keys.</param>
-/// <param name="Deadline">When all must be over.</param>
+/// <summary>
+/// The state of one caller's request while it is being routed: its items, and the outcome of each item so far.
+/// </summary>
+/// <param name="View">The cluster view at the start of the request.</param>
+/// <param name="Operation">The operation to execute on each item.</param>
+/// <param name="Items">The keys, with their values if the operation writes.</param>
+/// <param name="Deadline">The time by which the whole request must complete.</param>
 internal sealed record OwnerCall(
     ClusterView View, PeerOperation Operation, PeerItem[] Items, Deadline Deadline)
 {
-    // A peer may know of a member before this node does, so an owner that is unknown here, or known at another address,
-    // is believed. That gives a peer that lies no power over the data: it was asked itself, and whatever the member
-    // that it names may learn or answer, it could have told or answered. But each of them is a connection to wherever
-    // it says. So a request goes to few of them, and nothing is remembered of any: the call is final, which neither
-    // asks for leases nor keeps copies (R4).
+    // A peer can learn about a new member before this node does, so a redirect is followed even if its target is
+    // unknown here or has a different address. This gives a lying peer no additional access to data: that peer has
+    // already received the request and could have sent any reply itself. It does make this node connect to an address
+    // that the peer chooses. A request therefore contacts a limited number of unknown members and retains nothing from
+    // them: the request is final, so it neither requests a read lease nor fills the near cache.
 
-    /// <summary>Strangers to which one request is taken.</summary>
+    /// <summary>
+    /// The maximum number of members outside this node's view to which one request follows redirects.
+    /// </summary>
     public const int MaxStrangers = 64;
 
     private readonly ClusterView _first = View;
     private HashSet<Member>? _strangers;
     private HashSet<Member>? _lost;
 
-    /// <summary>The places of a request with one item.</summary>
+    /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> First { get; } = [0];
 
-    /// <summary>The view by which owners are chosen: what is asked again follows the newest one.</summary>
+    /// <summary>
+    /// The cluster view used to select targets. It is replaced with the current view before each retry.
+    /// </summary>
     public ClusterView View { get; set; } = View;
 
-    /// <summary>One for each item.</summary>
+    /// <summary>The current outcome of each item, in the order of the items.</summary>
     public Answer[] Answers { get; } = new Answer[Items.Length];
 
     /// <summary>
-    /// For each item the first error, if it was sent again: should it fail in the end, that is the reason, and the
-    /// first copy of a write may still have been applied. Null while there is none.
+    /// The error of the first attempt for each item that was retried, or null if no item was. If the retry fails too,
+    /// the caller gets this error, because the first attempt of a write may have been applied.
     /// </summary>
     public CacheException?[]? Unanswered { get; private set; }
 
-    /// <summary>When a member was last sent a write of it, on this node's monotonic clock.</summary>
+    /// <summary>
+    /// The time when a write of this request was last sent to a member, in milliseconds on this node's monotonic clock.
+    /// </summary>
     public long SentAt { get; set; }
 
-    /// <summary>The lease under which the first level may keep the only item; null if it may not.</summary>
+    /// <summary>
+    /// The read lease under which an L1 cache may retain the result of a single-item read, or null if the result must
+    /// not be cached.
+    /// </summary>
     public HeldLease? Lease { get; set; }
 
-    /// <summary>Whether the caller reads a long value in pieces itself; only for one item.</summary>
+    /// <summary>
+    /// Whether a large value is returned to the caller as a stream instead of being buffered. Only single-item requests
+    /// use this.
+    /// </summary>
     public bool Opens { get; init; }
 
-    /// <summary>Whether it writes little, and without regard to what is there.</summary>
+    /// <summary>
+    /// Whether the request has only unconditional items with at most 64 KB of values in total, so that a write can be
+    /// retried safely.
+    /// </summary>
     public bool IsShortAndPlain
     {
         get
@@ -72,18 +89,20 @@ internal sealed record OwnerCall(
     public PeerItem[] ItemsAt(IReadOnlyList<int> places) =>
         places.Count == Items.Length ? Items : [.. places.Select(place => Items[place])];
 
-    /// <summary>Who is asked for an item: its owner, or while that is down a member that stands in (R6).</summary>
+    /// <summary>
+    /// Returns the member to send an item to: the owner of the item's slot, or a fallback node while the owner is down.
+    /// </summary>
     public OwnerTarget TargetOf(int place)
     {
         int rank = View.RankToAsk(Items[place].Key.Slot, out MemberLink? link);
         return new OwnerTarget(link, Rank: rank);
     }
 
-    /// <summary>The batch of a request with one item.</summary>
+    /// <summary>Creates the batch for a single-item request.</summary>
     public static Batch<OwnerTarget> Only(in OwnerTarget target) => new(target, First);
 
-    /// <summary>All items that a rule gives a target, in batches.</summary>
-    /// <param name="targetOf">The target of the item at a place; null = nothing is to be sent for it.</param>
+    /// <summary>Groups the request's items into batches by target member.</summary>
+    /// <param name="targetOf">Returns the target for the item at an index, or null to skip that item.</param>
     public List<Batch<OwnerTarget>> Batches(Func<int, OwnerTarget?> targetOf)
     {
         if (Items.Length == 1) return targetOf(0) is { } target ? [Only(target)] : [];
@@ -97,12 +116,13 @@ internal sealed record OwnerCall(
         return batches.Build();
     }
 
-    /// <summary>Takes over the results of a reply.</summary>
-    /// <param name="places">The items that were asked for.</param>
-    /// <param name="reply">The reply.</param>
-    /// <param name="target">Who sent it.</param>
-    /// <param name="mayRepeat">A write that came late may be sent again, until the deadline.</param>
-    /// <returns>The places to ask for again: the reply had no room for them, or they came late and may come again.
+    /// <summary>Records the results of a reply as the outcomes of the items that were sent.</summary>
+    /// <param name="places">The indexes of the items that were sent, in the order of the reply's results.</param>
+    /// <param name="reply">The member's reply.</param>
+    /// <param name="target">The member that sent the reply.</param>
+    /// <param name="mayRepeat">Whether a write that was rejected as past its deadline may be retried.</param>
+    /// <returns>
+    /// The indexes of the items to resend, because they did not fit in the reply or are writes that may be retried.
     /// </returns>
     public IReadOnlyList<int> Take(IReadOnlyList<int> places, PeerReply reply, OwnerTarget target, bool mayRepeat)
     {
@@ -112,8 +132,9 @@ internal sealed record OwnerCall(
             Answer answer = Failures.Take(reply.Results[i], Operation, Items[places[i]]);
             PeerStatus status = answer.Result.Status;
             Answers[places[i]] = answer with { Rank = target.RankAsked };
-            if ((status is PeerStatus.NotSent && i > 0)
-                || (status is PeerStatus.Late && mayRepeat && Deadline.Remaining > TimeSpan.Zero))
+            bool didNotFit = status is PeerStatus.NotSent && i > 0;
+            bool isRetriableWrite = status is PeerStatus.Late && mayRepeat && Deadline.Remaining > TimeSpan.Zero;
+            if (didNotFit || isRetriableWrite)
             {
                 (open ??= []).Add(places[i]);
             }
@@ -122,7 +143,9 @@ internal sealed record OwnerCall(
         return open ?? (IReadOnlyList<int>)[];
     }
 
-    /// <summary>An item is sent again after an error.</summary>
+    /// <summary>
+    /// Saves an item's current error before the item is retried, unless an earlier error is already saved.
+    /// </summary>
     public void NoteUnanswered(int place)
     {
         Unanswered ??= new CacheException?[Answers.Length];
@@ -139,9 +162,11 @@ internal sealed record OwnerCall(
         }
     }
 
-    /// <summary>What was moved, by the owners that were named. If such a one is lost, the member that named
-    /// it has yet to see that, or to go on without it: this node's view says once more who is asked.</summary>
-    /// <param name="now">The present view: members may have changed since the request began.</param>
+    /// <summary>
+    /// Groups the redirected items into batches for the members that the redirects name. If a redirect target is
+    /// unreachable, the redirecting member has not noticed that yet, so this node's own view selects the target again.
+    /// </summary>
+    /// <param name="now">The current cluster view, which may have changed since the request started.</param>
     public List<Batch<OwnerTarget>> Moved(ClusterView now)
     {
         bool isRead = Operation.IsRead() || Operation.IsOfRight();
@@ -151,7 +176,8 @@ internal sealed record OwnerCall(
         }
 
         View = now;
-        bool isAgain = _strangers?.Count > (_lost?.Count ?? 0);   // a stranger leads to no further one
+        // Once an unknown member has replied, do not follow redirects to further unknown members.
+        bool isAgain = _strangers?.Count > (_lost?.Count ?? 0);
         return Batches(place =>
         {
             Answer answer = Answers[place];
@@ -164,7 +190,8 @@ internal sealed record OwnerCall(
     }
 
     /// <summary>
-    /// The highest clock by which one of these writes came late. It may be so far ahead that our own does not follow.
+    /// Returns the highest clock value at which a member rejected one of these writes as past its deadline, or 0. That
+    /// clock can be so far ahead that this node's clock has not adopted it.
     /// </summary>
     public ulong LastRefusal(IReadOnlyList<int> places)
     {
@@ -183,8 +210,12 @@ internal sealed record OwnerCall(
         if (owner.Name == View.Self.Name) return new OwnerTarget(null, Final: true);
         if ((View.Find(owner) ?? _first.Find(owner)) is { } link) return new OwnerTarget(link, Final: true);
         _strangers ??= [];
-        return _strangers.Contains(owner) || (!isAgain && _strangers.Count < MaxStrangers && _strangers.Add(owner))
-            ? new OwnerTarget(null, owner, Final: true)
-            : null;
+        if (!_strangers.Contains(owner))
+        {
+            if (isAgain || _strangers.Count >= MaxStrangers) return null;
+            _strangers.Add(owner);
+        }
+
+        return new OwnerTarget(null, owner, Final: true);
     }
 }

@@ -8,13 +8,17 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>Asks one member for items of a request, until each has its answer.</summary>
+/// <summary>
+/// Sends a batch of items to one remote member, and resends items to that member until each has a result or an error.
+/// </summary>
 /// <param name="group">The group's name.</param>
-/// <param name="counters">Where reads are counted.</param>
-/// <param name="copies">The group's hot copies; null if it has none.</param>
-/// <param name="wholes">Bounds the long values that are put together for callers.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <param name="counters">The group's counters, in which remote reads are recorded.</param>
+/// <param name="copies">The group's near cache, or null if near caching is disabled.</param>
+/// <param name="wholes">
+/// The reassembly budget, which limits the memory for large values that are being buffered for callers.
+/// </param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class OwnerRequests(
     string group,
     GroupCounters counters,
@@ -23,19 +27,22 @@ internal sealed class OwnerRequests(
     ViewPublisher views,
     NodeContext node)
 {
-    // A late write (R5) was not applied. The member that refused it is asked again, with a limit by the clock in the
-    // refusal, until the deadline: while clocks converge, that clock may have moved on in the meantime.
+    // A write that a member rejects as past its deadline was not applied. It is resent to the same member with a new
+    // deadline based on the clock value in the rejection. This can repeat, because that clock may jump again while the
+    // members' clocks converge.
     //
-    // Moved and late are answers, so nothing of the first copy is left when the second one is sent. A lost connection
-    // and silence are not: the first copy might still arrive, behind a later write of another caller, and undo it. What
-    // may be sent again after them, and when, is for LostMembers to say.
+    // Resending after "moved" or "deadline exceeded" is safe, because the reply proves that the first attempt is
+    // finished. After a broken connection or a timeout, the first attempt could still arrive and overwrite another
+    // caller's later write. LostMembers decides about retries in those cases.
 
-    /// <summary>Asks once, but for gets whose values fill more than one reply, each with one of them at least, and for
-    /// writes that came late.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="batch">The member, and the places of the items that it gets.</param>
-    /// <param name="tries">How often it was asked before.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <summary>
+    /// Sends a batch to one member and records the outcomes in <paramref name="call"/>. Further requests are sent only
+    /// for values that did not fit in the reply, and for writes that were rejected as past their deadline.
+    /// </summary>
+    /// <param name="call">The request that the batch belongs to.</param>
+    /// <param name="batch">The target member and the indexes of the items to send.</param>
+    /// <param name="tries">The number of requests that have already been sent to this member for the batch.</param>
+    /// <param name="cancellationToken">Cancels waiting for replies.</param>
     public async ValueTask AskAsync(
         OwnerCall call, Batch<OwnerTarget> batch, int tries, CancellationToken cancellationToken)
     {
@@ -56,19 +63,26 @@ internal sealed class OwnerRequests(
         }
     }
 
-    /// <summary>Reads a long value for a caller that wants it whole. It has to come in the time of the request.
+    /// <summary>
+    /// Buffers the large value that a reply streams, within the request's deadline and the reassembly budget.
     /// </summary>
-    /// <exception cref="PeerException">It did not, or there was no room for it.</exception>
+    /// <exception cref="PeerException">
+    /// The value did not arrive in time, or the reassembly budget had no space for it.
+    /// </exception>
     public async ValueTask<PeerReply> ReadToEndAsync(
         OwnerCall call, PeerReply reply, CancellationToken cancellationToken)
     {
-        // Its memory is the caller's as soon as the caller has it. Before, it is that of a message.
+        // Charge the buffer to the reassembly budget only while it is being filled. After that, the memory belongs to
+        // the caller.
         long length = reply.Results[0].Length;
         using BudgetShare? share = await wholes.EnterAsync(length, call.Deadline.Remaining, cancellationToken);
         if (share is null)
         {
             reply.Dispose();
-            throw new PeerException(PeerFailure.Busy, "There was no room for the value.") { WasOfReply = true };
+            throw new PeerException(PeerFailure.Busy, "The message budget has no space for the value.")
+            {
+                WasOfReply = true,
+            };
         }
 
         using var limit = new CancellationTokenSource(call.Deadline.Remaining, node.TimeProvider);
@@ -79,11 +93,14 @@ internal sealed class OwnerRequests(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PeerException(PeerFailure.TimedOut, "The value did not come in time.") { WasOfReply = true };
+            throw new PeerException(PeerFailure.TimedOut, "Timed out receiving the value.") { WasOfReply = true };
         }
     }
 
-    /// <summary>Makes the request to a member.</summary>
+    /// <summary>
+    /// Builds the request to one member for the given items, including the write deadline and any request for a read
+    /// lease.
+    /// </summary>
     public Sent Begin(OwnerCall call, IReadOnlyList<int> places, OwnerTarget target, int tries)
     {
         ulong now = node.Clock.Now;
@@ -101,8 +118,11 @@ internal sealed class OwnerRequests(
         return new Sent(request, copied, tries);
     }
 
-    /// <summary>Takes its answers.</summary>
-    /// <returns>The places to ask for again.</returns>
+    /// <summary>
+    /// Processes a member's reply: updates the near cache and the counters, and records the results in
+    /// <paramref name="call"/>.
+    /// </summary>
+    /// <returns>The indexes of the items that must be resent.</returns>
     public IReadOnlyList<int> End(
         OwnerCall call, IReadOnlyList<int> places, OwnerTarget target, in Sent sent, PeerReply reply)
     {
@@ -111,8 +131,8 @@ internal sealed class OwnerRequests(
         return call.Take(places, reply, target, mayRepeat: sent.Tries < PeerRequest.MaxLate);
     }
 
-    /// <summary>It gave no answer.</summary>
-    /// <returns>Nothing is asked for again.</returns>
+    /// <summary>Records a transport error as the outcome of the given items.</summary>
+    /// <returns>An empty list, because no item is resent to the same member.</returns>
     public IReadOnlyList<int> Fail(
         OwnerCall call, IReadOnlyList<int> places, OwnerTarget target, PeerException fault)
     {
@@ -121,8 +141,9 @@ internal sealed class OwnerRequests(
         return [];
     }
 
-    // A plain write is asked again after its limit if its member was lost, so the limit is short; but what is long
-    // needs its time on the way, and what depends on the entry is never asked again.
+    // Records the send time and returns how long this write attempt stays valid. A small, unconditional write gets a
+    // short timeout, because failover must wait for the attempt to expire. Other writes get all the remaining time: a
+    // large value needs it for the transfer, and a conditional write is never retried.
     private TimeSpan LimitOf(OwnerCall call)
     {
         call.SentAt = node.Time.Now;
@@ -145,7 +166,8 @@ internal sealed class OwnerRequests(
         {
             PeerReply reply = await stranger.AskAsync(request, call.Deadline.Remaining, cancellationToken);
             node.Clock.Observe(reply.Clock);
-            return reply.IsStreamed ? await reply.ReadToEndAsync(cancellationToken) : reply;   // before it is closed
+            // Read a streamed value completely before the temporary connection is closed.
+            return reply.IsStreamed ? await reply.ReadToEndAsync(cancellationToken) : reply;
         }
         catch (PeerException fault)
         {
@@ -160,7 +182,8 @@ internal sealed class OwnerRequests(
         }
     }
 
-    // A plain write may be made again if the process that got it is gone (R5). Of a member, its link tells that.
+    // Pings a member outside this node's view, and throws if its process has exited. That exception tells the caller
+    // that a plain write is safe to retry. For known members, the link provides this information.
     private async Task ThrowIfGoneAsync(IPeer stranger, Deadline until, CancellationToken cancellationToken)
     {
         var header = new PeerHeader(Ring: 0, node.Clock.Now, Final: false, NotAfter: 0);
@@ -171,7 +194,7 @@ internal sealed class OwnerRequests(
         }
         catch (PeerException fault) when (!fault.IsGone)
         {
-            // It may live, and have applied the write.
+            // The process may still be running and may have applied the write, so the original error stands.
         }
     }
 
@@ -191,9 +214,9 @@ internal sealed class OwnerRequests(
         }
     }
 
-    /// <summary>A request under way to a member.</summary>
-    /// <param name="Request">What was sent.</param>
-    /// <param name="Copies">What it asks for of hot copies.</param>
-    /// <param name="Tries">How often the member has been asked, with this request.</param>
+    /// <summary>A request that has been sent to a member, with the state needed to process the reply.</summary>
+    /// <param name="Request">The request that was sent.</param>
+    /// <param name="Copies">The near-cache state that was captured before sending.</param>
+    /// <param name="Tries">The number of attempts to this member, including this request.</param>
     public readonly record struct Sent(PeerRequest Request, CopyRequest Copies, int Tries);
 }

@@ -3,22 +3,35 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups.Calls;
 
-/// <summary>Where an item of a request is sent: the link to a member, a stranger, or this node itself.</summary>
-/// <param name="Link">The link; null for strangers and for this node.</param>
-/// <param name="Stranger">A member that a peer named and this node's view does not know.</param>
-/// <param name="Final">Another member has named it: it answers whatever it believes (R1).</param>
-/// <param name="Rank">Its place in the slot's order: 0 is the owner, and all others stand in for it (R6).</param>
+/// <summary>
+/// The destination of a request item: a known member, a member outside this node's view, or this node itself.
+/// </summary>
+/// <param name="Link">The link to a known member, or null if the target is an unknown member or this node.</param>
+/// <param name="Stranger">A member that a redirect named but that is not in this node's view; otherwise null.</param>
+/// <param name="Final">
+/// Whether the request follows a redirect, so that the target must serve it even if its own view names another owner.
+/// </param>
+/// <param name="Rank">
+/// The target's position in the slot's preference list: 0 for the owner, higher for a fallback node.
+/// </param>
 internal readonly record struct OwnerTarget(
     MemberLink? Link, Member? Stranger = null, bool Final = false, int Rank = 0)
 {
     /// <inheritdoc cref="Answer.Rank"/>
     public int RankAsked => Final || Stranger is not null ? -1 : Rank;
 
-    /// <summary>The same for the last time, unless it stands in for another one or is down.</summary>
+    /// <summary>
+    /// Returns this target with the request marked final, unless the target is a fallback node or is down.
+    /// </summary>
     public OwnerTarget AsFinal() => this with { Final = Rank == 0 && Link is not { State: LinkState.Down } };
 
-    /// <summary>The same as a stand-in, if the member that has named it says that it is one.</summary>
-    /// <param name="flags">Of the answer that has named it.</param>
+    /// <summary>
+    /// Returns this target with the fallback rank that a redirect assigned to it, or unchanged if the redirect names an
+    /// owner.
+    /// </summary>
+    /// <param name="flags">
+    /// The flags of the redirect, which encode the fallback rank and whether the next request is final.
+    /// </param>
     public OwnerTarget InPlace(uint flags) =>
         (flags & ~PeerResult.FinalStandIn) is > 0 and <= ClusterView.MostStandIns and var rank
             ? this with { Final = flags != rank, Rank = (int)rank }

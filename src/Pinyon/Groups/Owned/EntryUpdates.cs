@@ -7,7 +7,9 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Reads an entry of this node, changes it and writes it, in what is one step for all others.</summary>
+/// <summary>
+/// Applies atomic read-modify-write operations, such as increment, append and expire, to entries in the local store.
+/// </summary>
 internal sealed class EntryUpdates(
     EntryReader reader,
     LongValues longValues,
@@ -16,42 +18,48 @@ internal sealed class EntryUpdates(
     HybridClock clock,
     MonotonicTime time)
 {
-    // The loop of a compare-and-set, here where the entry is, so that nothing is asked twice between members:
+    // An update is a compare-and-set loop. It runs at the owner, so a retry needs no network round trip:
     //
-    //   1  look              version 7, "41"
-    //   2  refuse            no entry to change, no number, too large …: nothing happens
-    //   3  stamp             version 9, above 7; or it is late
-    //   4  write if it is 7  if something was written in between, look again
+    //   1  read the entry           version 7, "41"
+    //   2  validate and compute     stop if the entry is missing, is not a number, would be too large, and so on
+    //   3  assign a version         9, which is above 7; stop if it is past the write's deadline
+    //   4  write if still at 7      start again if another write came in between
     //
-    // A long value that is returned is not copied: the store lends it, and keeps it until it was read. One that gets
-    // other bytes at one place is made anew within the store (ChangeInStore), if there is room for both.
+    // A large previous value that the update returns is pinned in the store until it has been read, not copied. An
+    // append or set-range on a large value builds the new value inside the store (TryUpdateLargeValue) if both values
+    // fit.
     //
-    // Between two looks some other write succeeds, so the whole makes progress. An entry that is overdue, hidden by a
-    // floor or known to be absent does not count, as with every condition.
+    // The loop is lock-free: it repeats only because another write succeeded. As in every conditional write, an entry
+    // that is stale, invalidated or a cached "not found" counts as absent.
 
-    /// <summary>Carries out <see cref="PeerItem.Update"/>.</summary>
-    /// <param name="item">The key, what to do, and what an entry gets that is made for it.</param>
-    /// <param name="notAfter">A version beyond it would be late; nothing changes then (R5).</param>
+    /// <summary>Applies the atomic update in <see cref="PeerItem.Update"/> to the item's key.</summary>
+    /// <param name="item">
+    /// The key, the update, and the flags, expiration and tags to use if a new entry is created.
+    /// </param>
+    /// <param name="notAfter">
+    /// The write deadline as a clock value. If the new version would be higher, nothing is changed.
+    /// </param>
     /// <returns>
-    /// Found: an entry was changed. Stored: one was made. Not found: no entry, and nothing was done. Every
-    /// other status says why nothing was done.
+    /// "Found" if an existing entry was changed, "stored" if an entry was created, or "not found" if the update
+    /// requires an entry and there is none. Any other status is the reason why nothing was changed.
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter)
     {
         while (true)
         {
-            // 1
+            // 1. Read the current entry. An append or set-range on a large value takes a separate path that does not
+            //    copy it.
             if (ChangeInStore(item, notAfter) is { } changed) return changed;
             if (!TryLook(item, out EntryLook look, out KeptEntry kept)) return new PeerResult(PeerStatus.Busy);
 
-            // 2
+            // 2. Check the preconditions and compute the new value.
             if (Refuse(item, look, kept) is { } refusal) return refusal;
             ReadOnlyMemory<byte>? old = look.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : look.Value;
             PeerStatus? fault = ValueChanges.TryCompute(
                 item, old, writer.LongestValue, out ReadOnlyMemory<byte> value);
             if (fault is { } status) return new PeerResult(status, Version: look.VisibleVersion);
 
-            // 3
+            // 3. Assign a version above the current one, and reject the update if that version is past the deadline.
             WriteOptions options = WriteRules.Against(look.Version, clock.Next(look.Version));
             if (options.Version > notAfter)
             {
@@ -59,7 +67,7 @@ internal sealed class EntryUpdates(
                 return WriteRules.Late(options.Version);
             }
 
-            // 4
+            // 4. Write only if the entry is unchanged since step 1. Otherwise start again.
             switch (Write(item, look, kept, value, options))
             {
                 case WriteStatus.Stored or WriteStatus.Removed:
@@ -73,8 +81,9 @@ internal sealed class EntryUpdates(
         }
     }
 
-    // An append or a set-range whose value is long: the four steps without its bytes. Null: it is short, or the store
-    // has no room for the old and the new value, or something was written in between.
+    // Applies an append or set-range to a large value inside the store, without copying the value to the managed heap.
+    // Returns null to fall back to the general path: if the value is small, if the old and the new value do not both
+    // fit, or if another write came in between.
     private PeerResult? ChangeInStore(in PeerItem item, ulong notAfter)
     {
         PeerUpdate update = item.Update!;
@@ -112,7 +121,13 @@ internal sealed class EntryUpdates(
         }
     }
 
-    /// <returns>False: its old value is long, and the store lends too much already.</returns>
+    /// <summary>
+    /// Reads the parts of the entry that the update needs: the metadata, and the value unless only the expiration
+    /// changes.
+    /// </summary>
+    /// <returns>
+    /// False if the update must return a large previous value, but the store's limit on pinned memory is reached.
+    /// </returns>
     private bool TryLook(in PeerItem item, out EntryLook look, out KeptEntry kept)
     {
         kept = default;
@@ -176,7 +191,8 @@ internal sealed class EntryUpdates(
         }, draft).Status;
     }
 
-    // What was loaded is a caller's from here on: it is not loaded anew, and serves no longer than its time to live.
+    // Writes the modified value with the entry's existing flags, tags and expiration. A loaded entry becomes an
+    // ordinary written entry: it is no longer refreshed, and loses its stale-if-error period.
     private WriteStatus WriteChanged(
         in CacheKey key,
         in EntryLook look,
@@ -203,8 +219,8 @@ internal sealed class EntryUpdates(
         };
         if (kept.RefreshAt == 0) return writer.Expire(item.Key, retimed).Status;
 
-        // The times of a loaded entry stand in its prefix, so the value is written with it. The entry is loaded anew if
-        // that is due before its new end.
+        // A loaded entry stores its refresh and expiration times in its prefix, so the whole entry must be rewritten.
+        // The refresh stays scheduled only if it is due before the new expiration time.
         byte[]? stored = reader.ReadStored(item.Key, out EntryInfo info);
         if (stored is null || info.Version != look.Version) return WriteStatus.ConditionFailed;
         bool isRefreshed = expiresAt == 0 || kept.RefreshAt < expiresAt;

@@ -11,17 +11,20 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Hides many entries of a group at once, by floors; a sweep returns their memory.</summary>
+/// <summary>
+/// Invalidates many entries of a group at once by raising invalidation watermarks. <see cref="EntrySweep"/> frees their
+/// memory later.
+/// </summary>
 /// <remarks>
-/// What is hidden was cleared, here or at another member, has a tag that was removed, or is in a slot that another
-/// member has now.
+/// Entries are invalidated when the group is cleared on any member, when one of their tags is removed, or when this
+/// node is no longer responsible for their slot.
 /// </remarks>
 /// <param name="group">The group's name.</param>
-/// <param name="floors">Its floors.</param>
-/// <param name="flights">Its loads under way; null if it has no loader.</param>
-/// <param name="copies">Its hot copies; null if it has none.</param>
-/// <param name="replicas">How many members keep an entry besides its owner.</param>
-/// <param name="node">This node.</param>
+/// <param name="floors">The group's invalidation watermarks.</param>
+/// <param name="flights">The group's loads in progress, or null if the group has no loader.</param>
+/// <param name="copies">The group's near cache, or null if near caching is disabled.</param>
+/// <param name="replicas">The number of replicas per entry, not counting the owner.</param>
+/// <param name="node">The node's shared clocks and identity.</param>
 internal sealed class GroupClears(
     string group,
     EntryFloors floors,
@@ -31,21 +34,32 @@ internal sealed class GroupClears(
     NodeContext node)
     : IViewObserver, IFloorSource
 {
-    // The floor is always first: it hides what a flight keeps that lands before it is detached.
+    // Always raise the watermark before detaching loads. If a load completes between the two steps, the watermark then
+    // invalidates the entry that the load stores.
 
-    /// <summary>What this node had of a slot when it gave it away has versions up to these. What is above was written
-    /// in place of the next holder, and may not be there yet (R6).</summary>
+    /// <summary>
+    /// The slots that this node has migrated away, each set with this node's clock value at that time. Entries with a
+    /// higher version were written later, as a fallback for the new owner, and may not have reached that owner yet.
+    /// </summary>
     private readonly List<(SlotSet Slots, ulong Version)> _given = [];
 
-    /// <summary>Those of them that this node has held: their next holder has all that was here.</summary>
+    /// <summary>
+    /// The slots in <see cref="_given"/> that this node fully owned before the migration, so that the new owner has
+    /// received all their entries.
+    /// </summary>
     private SlotSet _brought = SlotSet.Empty;
 
     private readonly Lock _hiding = new();
 
-    /// <summary>What is to be hidden when no write for a holder waits in these slots any more.</summary>
+    /// <summary>
+    /// The slots and the version whose invalidation is postponed until the pending hints for those slots have been
+    /// delivered.
+    /// </summary>
     private (SlotSet Slots, ulong Version) _deferred = (SlotSet.Empty, 0);
 
-    /// <summary>The loads under way at callers.</summary>
+    /// <summary>
+    /// The load leases granted to callers, which are revoked when their slot moves to another member.
+    /// </summary>
     public required LoadRights Rights { get; init; }
 
     string IFloorSource.Name => group;
@@ -54,18 +68,28 @@ internal sealed class GroupClears(
     {
         get
         {
-            // A member that owns nothing may have little memory. What it had to merge must not hide others' entries.
-            (ulong all, ulong otherTags) = (floors.Group, node.Self is { Weight: 0 } ? 0 : floors.OtherTags);
+            // A lite member may have little memory and merge tag watermarks early. Do not share its merged watermark,
+            // which would invalidate unrelated entries on other members.
+            ulong all = floors.Group;
+            ulong otherTags = node.Self is { Weight: 0 } ? 0 : floors.OtherTags;
             KeyValuePair<ulong, ulong>[] tags = floors.ToArray();
-            return tags.Length > 0
-                ? tags.Chunk(PeerFloors.MaxTags).Select(part => new PeerFloors(group, all, otherTags, part))
-                : all > 0 || otherTags > 0 ? [new PeerFloors(group, all, otherTags, [])] : [];
+            if (tags.Length > 0)
+            {
+                return tags.Chunk(PeerFloors.MaxTags).Select(part => new PeerFloors(group, all, otherTags, part));
+            }
+
+            return all > 0 || otherTags > 0 ? [new PeerFloors(group, all, otherTags, [])] : [];
         }
     }
 
-    /// <summary>Clears the group, or what has a tag.</summary>
-    /// <param name="item">Without a key: the whole group; else its key is a tag.</param>
-    /// <param name="notAfter">A floor that can only be raised beyond it is late, and stays (R5).</param>
+    /// <summary>
+    /// Clears the group or removes a tag on this node by raising the matching watermark, and detaches all loads in
+    /// progress.
+    /// </summary>
+    /// <param name="item">The tag to remove, as the item's key. An item without a key clears the whole group.</param>
+    /// <param name="notAfter">
+    /// The write deadline as a clock value. If the clock is already past it, no watermark is raised.
+    /// </param>
     public PeerResult Apply(in PeerItem item, ulong notAfter)
     {
         ulong version = node.Clock.Next();
@@ -73,8 +97,8 @@ internal sealed class GroupClears(
 
         if (item.State is { } highest)
         {
-            // The floor that the others have: this node has the same one, and issues above it from now on. One that is
-            // more than a day ahead is not believed.
+            // In the second round of the broadcast, adopt the highest watermark of all members and advance the clock
+            // past it. Ignore a watermark that is more than a day ahead of this node's clock.
             node.Clock.Observe(highest.Version);
             ulong believed = Believed(highest.Version);
             if (believed > 0) node.Clock.Next(believed);
@@ -87,14 +111,18 @@ internal sealed class GroupClears(
         return new PeerResult(PeerStatus.Stored, Version: version);
     }
 
-    /// <summary>Clears what this node has missed: at once, or when the copies that others hold have ended.</summary>
+    /// <summary>
+    /// Applies watermarks from another member that this node has missed. They take effect after the near-cache entries
+    /// on other members have been invalidated.
+    /// </summary>
     void IFloorSource.Raise(PeerFloors missed) => _ = RaiseAsync(missed);
 
-    // Like a write, it ends the copies first (R4): otherwise a key could be loaded anew here while others still read
-    // the copy of what was cleared.
+    // Invalidates near caches before raising the watermarks, as a write does. Otherwise this node could reload a key
+    // while other members still serve the cleared value from their near caches.
     private async Task RaiseAsync(PeerFloors missed)
     {
-        (ulong all, ulong otherTags) = (Believed(missed.All), Believed(missed.OtherTags));
+        ulong all = Believed(missed.All);
+        ulong otherTags = Believed(missed.OtherTags);
         KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(floor => Believed(floor.Value) > 0)];
         node.Clock.Next(tags.Select(floor => floor.Value).Append(Math.Max(all, otherTags)).Max());
         if (!floors.IsBelow(all, otherTags, tags)) return;
@@ -103,19 +131,22 @@ internal sealed class GroupClears(
         flights?.DetachAll();
     }
 
-    // What is left of a slot that this node gave away, or kept once, must not be found behind what is brought now. What
-    // it has because it stood in for a lost owner stays, and so do the loads that it has begun (R6); and what a member
-    // that leaves is bringing already. A replica is no leftover either: its owner may have been killed. A spare is
-    // one, unless a member before this node is lost.
+    // Before a new view is published, invalidates leftover entries in the slots that this node gains, so that they
+    // cannot reappear among the entries that it imports. These entries are not leftovers and are retained:
+    // * entries and loads from serving as the fallback for an unreachable owner;
+    // * entries that a leaving member is already migrating to this node;
+    // * replicas, because their owner may have been killed;
+    // * spare replicas, but only while a member earlier in the preference list is down.
     void IViewObserver.Changing(ClusterView before, ClusterView after)
     {
         SlotSet kept = after.Kept(replicas);
         SlotSet needed = after.Mine | (SpareOf(before) & kept)
             .Where(slot => before.Follows(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
         SlotSet returning = before.States.In(SlotState.Given) & after.States.In(SlotState.Awaited);
-        Drop(before, (returning - before.Replicated(replicas))
-            | before.NotBroughtBack(kept - before.Kept(replicas) - after.Owned - needed)
-            | (SpareOf(before) - SpareOf(after) - needed));
+        SlotSet reimported = returning - before.Replicated(replicas);
+        SlotSet newlyStored = before.NotBroughtBack(kept - before.Kept(replicas) - after.Owned - needed);
+        SlotSet formerSpares = SpareOf(before) - SpareOf(after) - needed;
+        Drop(before, reimported | newlyStored | formerSpares);
         Detach((after.Owned - before.Owned - before.Mine)
             .Where(slot => before.Follows(slot, static link => link.State is not LinkState.Down)));
     }
@@ -127,7 +158,8 @@ internal sealed class GroupClears(
         Forget(given);
         if (!given.IsEmpty) _given.Add((given, now));
         _brought = (_brought - given) | (given & before.Mine);
-        Forget(after.Replicated(replicas));   // what is above that version there is a replica's, and goes with the rest
+        // In slots that this node now replicates, newer entries are replicas and not hints, so they need no protection.
+        Forget(after.Replicated(replicas));
         Detach(before.Mine - after.Mine);
         Drop(before, before.Kept(replicas) - after.Kept(replicas) - SpareOf(after));
     }
@@ -135,11 +167,13 @@ internal sealed class GroupClears(
     private SlotSet SpareOf(ClusterView view) =>
         replicas == 0 || view.States.Spare.IsEmpty ? SlotSet.Empty : view.States.Spare - view.Kept(replicas);
 
-    // What was written or loaded in the member's place a moment ago may be on its way to it, or be needed again at
-    // once, because others lost it before this node did.
+    // Invalidates the entries that this node stored as a fallback for a member that has recovered. The most recent
+    // entries are retained: they may still be on their way to the member, or be needed again if other nodes have
+    // already seen the member fail again.
     void IViewObserver.Outdated(ClusterView view, MemberLink link)
     {
-        // One that leaves has brought what it had; and one may be down again before it had all that was written here.
+        // Retain the entries if the member is leaving, because it has migrated its data here, or if hints for it are
+        // still pending, because it may fail again before receiving them.
         if (link.IsLeaving || !link.Missed.IsSettled) return;
         SlotSet slots = view.OwnedBy(link) - view.Kept(replicas) - SpareOf(view);
         Hide(view, slots, HybridClock.Subtract(node.Clock.Now, LinkPing.SettlingTime));
@@ -162,7 +196,8 @@ internal sealed class GroupClears(
         Detach(slots);
     }
 
-    // Keeps entries that a backlog has yet to send to a holder, since it stores only keys. Tick hides them later.
+    // Invalidates the entries of the given slots up to a version, except entries that a hint queue must still send,
+    // because the queue stores only keys. Tick invalidates those entries later.
     private void Hide(ClusterView view, SlotSet slots, ulong version)
     {
         if (slots.IsEmpty) return;
@@ -180,7 +215,7 @@ internal sealed class GroupClears(
         }
     }
 
-    /// <summary>Hides what had to stay for a backlog that is settled now.</summary>
+    /// <summary>Completes the postponed invalidation of slots whose hints have now been delivered.</summary>
     public void Tick(ViewPublisher views)
     {
         lock (_hiding)
@@ -194,7 +229,8 @@ internal sealed class GroupClears(
         }
     }
 
-    // Reads each backlog twice, because a write can move from one to another during the first read.
+    // Returns the slots and lowest version of the pending hints for each member. Each hint queue is read twice, because
+    // a hint can move from one queue to another during the first pass.
     private static IEnumerable<(SlotSet Slots, ulong Since)> WaitingIn(ClusterView view) =>
         view.Links.Concat(view.Links).Select(static link => link.Missed.ForHolder);
 
@@ -207,7 +243,8 @@ internal sealed class GroupClears(
         }
     }
 
-    // A caller that joined such a flight later could get a value older than a write at the slot's other owner.
+    // Detaches the loads and revokes the load leases in the given slots. A caller that joined such a load later could
+    // get a value that is older than a write at the slot's other owner.
     private void Detach(SlotSet slots)
     {
         if (slots.IsEmpty) return;

@@ -6,7 +6,10 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>What a write does to an entry of this node, once it may be applied.</summary>
+/// <summary>
+/// Applies a set, delete or update to one entry in the local store: checks the condition and deadline, and assigns the
+/// version. The caller has already checked ownership and invalidated near caches.
+/// </summary>
 internal sealed class GroupEntries(
     EntryReader reader,
     LongValues longValues,
@@ -17,10 +20,15 @@ internal sealed class GroupEntries(
 {
     private readonly EntryUpdates _updates = new(reader, longValues, writer, times, clock, time);
 
-    /// <param name="operation">A set, a delete, an update or a delivery.</param>
-    /// <param name="item">With which key.</param>
-    /// <param name="notAfter">A write that can only be stamped beyond it is late, and changes nothing (R5).</param>
-    /// <param name="received">A set's value, if it was received in the store.</param>
+    /// <summary>Applies one write to the item's key and returns the result.</summary>
+    /// <param name="operation">The kind of write: a set, a delete, an update or a set with a load lease.</param>
+    /// <param name="item">The key, with the value and the condition of the write.</param>
+    /// <param name="notAfter">
+    /// The write deadline as a clock value. If the new version would be higher, nothing is changed.
+    /// </param>
+    /// <param name="received">
+    /// A large value that has already been received into the store, or null if the value is in the item.
+    /// </param>
     public PeerResult Apply(
         PeerOperation operation, in PeerItem item, ulong notAfter, EntryDraft? received = null) =>
         operation switch
@@ -31,10 +39,12 @@ internal sealed class GroupEntries(
                 : SetIf(item, notAfter, received),
             PeerOperation.Delete => Delete(item, notAfter),
             PeerOperation.Deliver => Deliver(item, received),
-            _ => throw new ArgumentOutOfRangeException(nameof(operation), operation, "It writes no entry."),
+            _ => throw new ArgumentOutOfRangeException(nameof(operation), operation, "The operation is not a write."),
         };
 
-    /// <summary>What stands in front of a caller's value.</summary>
+    /// <summary>
+    /// Returns the entry prefix for a value that a caller writes, which contains only the item's tags.
+    /// </summary>
     public static EntryPrefix PrefixOf(in PeerItem item) =>
         new() { Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Of(item.Tags) };
 
@@ -47,7 +57,8 @@ internal sealed class GroupEntries(
             WriteResult result = Write(item, new WriteOptions(version, When: Condition.IfNewer), received);
             if (result.Status is not WriteStatus.ConditionFailed) return Written(result.Status, version);
 
-            // The entry is newer: issue above it before acknowledging (R2).
+            // The stored entry has a higher version. Retry with a version above it, so that the acknowledged write
+            // wins.
             taken = result.CurrentVersion;
             version = clock.Next(taken);
         }
@@ -55,7 +66,8 @@ internal sealed class GroupEntries(
         return WriteRules.Late(version);
     }
 
-    // A load keeps the version with which it began, so it beats no write and no floor that came since (R3).
+    // Stores a value that was loaded under a load lease. The entry's version is the lease token, issued when the load
+    // started, so the value cannot override a later write or invalidation.
     private PeerResult Deliver(in PeerItem item, EntryDraft? received)
     {
         if (reader.IsOvertaken(item.Expected, PrefixOf(item).Tags)) return new PeerResult(PeerStatus.NotFound);
@@ -63,7 +75,8 @@ internal sealed class GroupEntries(
         return status is WriteStatus.ConditionFailed ? new(PeerStatus.NotFound) : Written(status, item.Expected);
     }
 
-    // Look, compare, and write if nothing was written in between; otherwise look again.
+    // Applies a conditional set as a compare-and-set loop: check the condition, write only if the entry is unchanged,
+    // and otherwise start again.
     private PeerResult SetIf(in PeerItem item, ulong notAfter, EntryDraft? received)
     {
         while (true)

@@ -4,19 +4,22 @@ using Pinyon.Store;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>How a group's store is made.</summary>
+/// <summary>Creates and sizes the <see cref="EntryStore"/> of a group.</summary>
 internal static class GroupStores
 {
-    /// <summary>Budget for each floor of eight bytes: all slots have one of their own from 64 MB on.</summary>
+    /// <summary>
+    /// The store gets one 8-byte tombstone watermark per this many bytes of budget. From 64 MB on, every slot has its
+    /// own watermark.
+    /// </summary>
     private const long BytesPerFloor = 4096;
 
-    /// <summary>Makes the store.</summary>
-    /// <param name="options">The group.</param>
-    /// <param name="bytes">Its budget; raised to the least that a store takes.</param>
+    /// <summary>Creates the store for a group's entries.</summary>
+    /// <param name="options">The group's options, which select the eviction policy and the entry limit.</param>
+    /// <param name="bytes">The memory budget in bytes. A smaller value is raised to the store's minimum.</param>
     public static EntryStore Make(GroupOptions options, long bytes)
     {
-        // The floors of tombstones that go early are kept by slot where the budget allows: one for all would refuse
-        // every older entry that another member hands on (R8).
+        // Use one tombstone watermark per slot if the budget allows. With a single watermark, evicting any tombstone
+        // would make the store reject every older entry that another member migrates or replicates to it.
         bytes = Math.Max(bytes, StoreOptions.MinBudgetBytes);
         var floors = (int)Math.Clamp(bytes / BytesPerFloor, 1, KeySlot.Count);
         return new EntryStore(new StoreOptions
@@ -31,12 +34,16 @@ internal static class GroupStores
         });
     }
 
-    /// <summary>Bytes beyond which a value cannot fit a budget.</summary>
+    /// <summary>
+    /// Returns the size of the largest value that could fit in a store with a budget of <paramref name="bytes"/>.
+    /// </summary>
     public static int LongestValue(long bytes) =>
         (int)Math.Clamp(bytes, StoreOptions.MinBudgetBytes, StoreOptions.MaxValueBytesLimit);
 
-    /// <summary>The seed of a group's jitter: another on each member and in each group, and the same again when the
-    /// member comes back.</summary>
+    /// <summary>
+    /// Returns the random seed for a group's expiration jitter. The seed differs between members and groups, but is the
+    /// same after a restart.
+    /// </summary>
     public static ulong SeedOf(string node, string group) =>
         MemberHash.Of(Encoding.UTF8.GetBytes($"{node}/{group}"));
 }

@@ -6,14 +6,16 @@ using Pinyon.Replicas;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>The one way of every write to a group: of callers of this node, of other members, and of owners that
-/// replicate.</summary>
-/// <param name="keys">Where it is applied.</param>
-/// <param name="values">Where long values are received.</param>
-/// <param name="copies">The group's hot copies; null if it has none.</param>
-/// <param name="replicas">Its replicas at other members.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// The write path of a group, used for local callers, requests from other members and replication. A write passes the
+/// write barrier, invalidates near caches, is applied, is replicated and is then acknowledged.
+/// </summary>
+/// <param name="keys">Applies each write to the local store.</param>
+/// <param name="values">Receives large values into the store.</param>
+/// <param name="copies">The group's near cache, or null if near caching is disabled.</param>
+/// <param name="replicas">Sends applied writes to the group's replicas.</param>
+/// <param name="views">The source of the current cluster view and the write barrier.</param>
+/// <param name="node">The node's shared counters and state.</param>
 internal sealed class GroupWrites(
     KeyWrites keys,
     ReceivedValues values,
@@ -22,15 +24,18 @@ internal sealed class GroupWrites(
     ViewPublisher views,
     NodeContext node)
 {
-    /// <summary>The epoch of an item that did not pass the gate.</summary>
+    /// <summary>The marker used instead of a write barrier epoch for an item that was redirected or refused.</summary>
     private const int NotMine = -1;
 
-    /// <summary>Sets, deletes, updates, clears, removes by tag, and takes what an owner replicates.</summary>
-    /// <returns>A result for each item: applied, refused, or moved.</returns>
-    /// <exception cref="OperationCanceledException">Its caller has left after some of many items.</exception>
+    /// <summary>Executes a write request: a set, delete, update, clear, tag removal or replication.</summary>
+    /// <returns>One result per item, which shows whether the item was applied, rejected or redirected.</returns>
+    /// <exception cref="OperationCanceledException">
+    /// The caller cancelled a large batch after some of its items had been applied.
+    /// </exception>
     public async ValueTask<PeerResult[]> WriteAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        // 0. A long value comes first, and is received where it will stay.
+        // 0. If the value is large, first receive it directly into the store, before the write can block other
+        //    operations.
         if (request.Items is not [{ Stream: not null }])
         {
             return await WriteAsync(request, received: null, cancellationToken);
@@ -45,18 +50,20 @@ internal sealed class GroupWrites(
     private async ValueTask<PeerResult[]> WriteAsync(
         PeerRequest request, ReceivedValue? received, CancellationToken cancellationToken)
     {
-        // 1. Mine? Each item passes the gate of its slot, or is moved.
+        // 1. Check ownership: each item enters its slot's write barrier, or is redirected. A fallback node first checks
+        //    whether the owner is really down.
         if (request.Header is { StandIn: > 0, Final: false }) await StandIn.AskBeforeAsync(views.Current, request);
         var results = new PeerResult[request.Items.Length];
         int[] epochs = Enter(request, results, out bool isAnyMine);
         if (!isAnyMine) return results;
         try
         {
-            // 2. Stop granting copies, and revoke those that are held. It may wait for the lease of a silent holder.
+            // 2. Stop granting near-cache entries for these keys, and invalidate the existing ones. If a lease holder
+            //    does not reply, this waits until its read lease expires.
             using CopyWrite write = await BeginAsync(request);
 
-            // 3. Apply, whether or not the caller still waits, but many only as long as it does; or it is late by now
-            //    (R5), or moved.
+            // 3. Apply each item, unless it is now past its deadline or its slot has moved. Cancellation is checked
+            //    only at intervals within a large batch, and then skips the remaining items.
             bool isLeft = false;
             for (int i = 0; i < results.Length; i++)
             {
@@ -67,13 +74,14 @@ internal sealed class GroupWrites(
                 if (ItemTurns.EndsAt(i)) isLeft = await ItemTurns.NextAsync(cancellationToken);
             }
 
-            // 4. Replicate. The room of a received value is free for the next one before: no owner keeps another one
-            //    waiting while it waits itself.
+            // 4. Replicate. First release the space reserved for a received large value, so that two owners that
+            //    replicate to each other cannot deadlock waiting for that space.
             received?.Dispose();
             if (replicas.Follow(request)) await replicas.SendAsync(request, results);
             if (isLeft) cancellationToken.ThrowIfCancellationRequested();
 
-            // 5. Grant again: the end of `write`. 6. Acknowledge: return.
+            // 5. Acknowledge by returning the results. Leaving this scope allows near-cache grants for these keys
+            //    again.
             return results;
         }
         finally
@@ -82,7 +90,9 @@ internal sealed class GroupWrites(
         }
     }
 
-    // Operations for every member, and replicates, are not for the owner alone: they pass no gate.
+    // Enters the write barrier for each item that this node may write, and returns the barrier epochs. Other items get
+    // a redirect or a refusal as their result. Broadcasts and replication do not require ownership and skip the
+    // barrier.
     private int[] Enter(PeerRequest request, PeerResult[] results, out bool isAnyMine)
     {
         var epochs = new int[results.Length];
@@ -93,10 +103,12 @@ internal sealed class GroupWrites(
         {
             int slot = request.Items[i].Key.Slot;
             epochs[i] = views.Gate.Enter(slot);
-            ClusterView view = views.Current;   // not before the gate
+            // Read the view only after entering the barrier, so that a concurrent view change waits for this write.
+            ClusterView view = views.Current;
             bool isMoved = view.IsMoved(slot, request.Header, out results[i]);
-            if (!isMoved && !StandIn.IsRefused(view, request, i, out results[i])
-                && !(node.IsLeaving && StandIn.TryNameNext(view, request, slot, out results[i])))
+            bool mayWrite = !isMoved && !StandIn.IsRefused(view, request, i, out results[i]);
+            bool isPassedOn = mayWrite && node.IsLeaving && StandIn.TryNameNext(view, request, slot, out results[i]);
+            if (mayWrite && !isPassedOn)
             {
                 isAnyMine = true;
                 continue;
@@ -119,9 +131,11 @@ internal sealed class GroupWrites(
         }
     }
 
-    private ValueTask<CopyWrite> BeginAsync(PeerRequest request) => copies is null ? default
-        : request.Operation.IsForAll() ? copies.Revoker.BeginAllAsync()
-        : copies.Revoker.BeginAsync(request.Items);
+    private ValueTask<CopyWrite> BeginAsync(PeerRequest request)
+    {
+        if (copies is null) return default;
+        return request.Operation.IsForAll() ? copies.Revoker.BeginAllAsync() : copies.Revoker.BeginAsync(request.Items);
+    }
 
     private PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, ReceivedValue? received)
     {

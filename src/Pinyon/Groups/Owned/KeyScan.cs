@@ -7,29 +7,33 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Lists and counts the keys of a group that this node owns, piece by piece.</summary>
+/// <summary>Lists and counts the keys of a group that this node owns, one page at a time.</summary>
 /// <remarks>
-/// An entry that is there from the first piece to the last is met at least once. What is hidden by a floor, known to be
-/// absent or overdue is passed over, as are entries that this node keeps for other owners.
+/// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
+/// cached "not found" results, and entries that this node stores for other owners.
 /// </remarks>
 internal sealed class KeyScan(EntryStore store, EntryReader reader, MonotonicTime time, bool isPlain)
 {
-    /// <summary>Most entries of one piece that lists keys.</summary>
+    /// <summary>The maximum number of entries to examine per page when listing keys.</summary>
     public const int MostListed = 10_000;
 
-    /// <summary>About the most entries of one piece that counts them: those of one group of the index may come on top.
+    /// <summary>
+    /// The maximum number of entries to examine per page when only counting. The scan can exceed it by the entries of
+    /// one index group.
     /// </summary>
     public const int MostCounted = 100_000;
 
     /// <summary>
-    /// Bytes of keys that are looked at in one piece, unless all are only counted; those of one group of the index may
-    /// come on top. It bounds the piece, and with the length of a pattern the steps that matching takes.
+    /// The maximum key bytes to examine per page, which bounds the size of the reply and the cost of pattern matching.
+    /// The scan can exceed it by the keys of one index group. It does not apply when counting without a pattern.
     /// </summary>
     private const int FullPage = 256 << 10;
 
-    /// <summary>Looks at the next entries.</summary>
-    /// <param name="view">Says which keys are this node's.</param>
-    /// <param name="scan">Where to begin, how many to look at, and which of them are wanted.</param>
+    /// <summary>
+    /// Scans the next page of local entries, and returns the matching keys or their count, and the next position.
+    /// </summary>
+    /// <param name="view">The cluster view that decides which keys this node owns.</param>
+    /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
     public PeerPage Step(ClusterView view, PeerScan scan)
     {
         int most = Math.Min(scan.Count, scan.CountsOnly ? MostCounted : MostListed);
@@ -57,7 +61,8 @@ internal sealed class KeyScan(EntryStore store, EntryReader reader, MonotonicTim
 
         public long Bytes { get; private set; }
 
-        // Under a lock, so only what is quick: patterns are matched outside.
+        // Selects the live entries that this node owns. This filter runs under a store lock, so the slower pattern
+        // matching is left to Visit.
         public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             Seen++;

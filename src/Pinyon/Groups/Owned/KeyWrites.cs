@@ -7,13 +7,16 @@ using Pinyon.Store;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Applies a write to one key, in one step with the end of its load (R3), or to all keys.</summary>
-/// <param name="entries">What callers write.</param>
-/// <param name="intake">What other members replicate.</param>
-/// <param name="clears">What concerns all keys.</param>
-/// <param name="flights">The loads under way; null if the group has no loader.</param>
-/// <param name="hot">The keys that are read most.</param>
-/// <param name="views">The cluster.</param>
+/// <summary>
+/// Applies a write to one key and, atomically with the write, detaches the key's load in progress and revokes its load
+/// lease. This prevents an older loaded value from overwriting the write.
+/// </summary>
+/// <param name="entries">Applies callers' writes to the store.</param>
+/// <param name="intake">Applies the entries that other members replicate to this node.</param>
+/// <param name="clears">Applies clears and tag removals.</param>
+/// <param name="flights">The group's loads in progress, or null if the group has no loader.</param>
+/// <param name="hot">The hot-key set, which records the keys that writers mark as hot.</param>
+/// <param name="views">The source of the current cluster view and the write barrier.</param>
 internal sealed class KeyWrites(
     GroupEntries entries,
     ReplicaIntake intake,
@@ -22,14 +25,19 @@ internal sealed class KeyWrites(
     HotKeys hot,
     ViewPublisher views)
 {
-    /// <summary>The loads under way at callers.</summary>
+    /// <summary>The load leases granted to callers. A write to a key revokes the key's lease.</summary>
     public required LoadRights Rights { get; init; }
 
-    /// <param name="request">The write.</param>
-    /// <param name="item">The item of it.</param>
-    /// <param name="epoch">With which the item has passed the gate of its slot.</param>
-    /// <param name="received">Its value, if it was received in the store.</param>
-    /// <returns>Applied, refused, late; or moved: the slot was given away after the item had passed its gate.</returns>
+    /// <summary>Applies one item of a write request to the local store.</summary>
+    /// <param name="request">The write request.</param>
+    /// <param name="item">The item to apply.</param>
+    /// <param name="epoch">The epoch at which the item entered its slot's write barrier.</param>
+    /// <param name="received">
+    /// A large value that has already been received into the store, or null if the value is in the item.
+    /// </param>
+    /// <returns>
+    /// The result of the write, or a redirect if the slot migrated away after the item entered the barrier.
+    /// </returns>
     public PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, EntryDraft? received)
     {
         if (request.Operation.IsForAll()) return clears.Apply(item, request.Header.NotAfter);
@@ -37,11 +45,15 @@ internal sealed class KeyWrites(
         if (ApplyUnderRight(request, item, epoch, received) is { } applied) return applied;
         if (request.Operation is PeerOperation.Deliver) return new PeerResult(PeerStatus.NotFound);
         PeerResult result = ApplyToKey(request, item, epoch, received);
-        if (request.Operation.IsApplied(result.Status)) Rights.End(item.Key);   // granted during the write
+        // Revoke any load lease that was granted while the write was being applied.
+        if (request.Operation.IsApplied(result.Status)) Rights.End(item.Key);
         return result;
     }
 
-    /// <returns>Null: the key has no right to load, and nothing was done.</returns>
+    /// <summary>
+    /// Applies a write under the lock of the key's load lease, and revokes the lease if the write succeeds.
+    /// </summary>
+    /// <returns>The result, or null if the key has no active load lease and nothing was written.</returns>
     private PeerResult? ApplyUnderRight(PeerRequest request, in PeerItem item, int epoch, EntryDraft? received)
     {
         if (Rights.Find(item.Key) is not { } right) return null;
@@ -50,7 +62,8 @@ internal sealed class KeyWrites(
         TaskCompletionSource<RightMarks>? ended = null;
         lock (right.Gate)
         {
-            if (right.IsEnded) return null;   // its lock does not guard the next one
+            // This lease has been revoked, and its lock does not protect a newer lease for the key.
+            if (right.IsEnded) return null;
             if (isDelivery && !right.Has(item.Expected)) return new PeerResult(PeerStatus.NotFound);
             result = ApplyToKey(request, item, epoch, received);
             bool isWritten = result.Status is PeerStatus.Stored || request.Operation.IsApplied(result.Status);
@@ -79,7 +92,8 @@ internal sealed class KeyWrites(
             }
         }
 
-        // A change of what is there says nothing new of how hot it is.
+        // Only a write that replaces or removes the whole entry changes the key's hot mark. Partial updates such as
+        // increment do not.
         bool isWhole = request.Operation.IsForOwner() && item.Update is null or { ReturnsOldValue: true };
         if (isWhole && request.Operation.IsApplied(result.Status)) hot.Mark(item.Key.Hash, item.IsHot);
         return result;
@@ -88,9 +102,13 @@ internal sealed class KeyWrites(
     private PeerResult ApplyIfOpen(PeerRequest request, in PeerItem item, int epoch, EntryDraft? received)
     {
         if (request.Operation is PeerOperation.Replicate) return intake.Take(request, item, received);
-        return views.Gate.IsOpen(item.Key.Slot, epoch)
-            || !views.Current.IsMoved(item.Key.Slot, request.Header, out PeerResult moved)
-            ? entries.Apply(request.Operation, item, request.Header.NotAfter, received)
-            : moved;
+
+        int slot = item.Key.Slot;
+        if (!views.Gate.IsOpen(slot, epoch) && views.Current.IsMoved(slot, request.Header, out PeerResult moved))
+        {
+            return moved;
+        }
+
+        return entries.Apply(request.Operation, item, request.Header.NotAfter, received);
     }
 }

@@ -7,46 +7,63 @@ using Pinyon.Versions;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Single flight for loads that run at their callers: the owner grants each load to one of them (P2).
+/// <summary>
+/// Provides cluster-wide single flight for factories that run in the caller's process. The key's owner grants a load
+/// lease to one caller, and the other callers wait for that caller's value.
 /// </summary>
-/// <param name="reader">The group's entries.</param>
-/// <param name="loadTime">After this a caller has overstayed.</param>
-/// <param name="bytes">What all rights may take; then claims are busy.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <param name="reader">Reads the group's entries.</param>
+/// <param name="loadTime">The load timeout, after which a second caller may be granted a lease for the key.</param>
+/// <param name="bytes">
+/// The memory limit for all leases, in bytes. Above it, requests for new leases are rejected as busy.
+/// </param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks.</param>
 internal sealed class LoadRights(
     EntryReader reader, TimeSpan loadTime, long bytes, ViewPublisher views, NodeContext node)
 {
-    //   A                            owner                          B
-    //   claim ─────────────────────► granted: ticket 7
-    //   runs its factory             waits ◄─────────────────────── claim
-    //   extend 7, twice a second ──►
-    //   deliver 7, the value ──────► kept as version 7 ───────────► found: B reads it
+    // The protocol, with two callers A and B:
     //
-    // A write ends the key's right, so what was loaded before it is not kept (R3). A clear and the removal of a tag end
-    // no right: their floors are above the ticket, and hide exactly the deliveries that they mean.
+    //   A                               owner                          B
+    //   acquire ──────────────────────► granted: lease token 7
+    //   runs its factory                B waits ◄───────────────────── acquire
+    //   renew 7, twice a second ──────►
+    //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
     //
-    // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), but waiters do not poll.
+    // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and tag
+    // removals revoke no leases: their watermarks are above the lease token, and so invalidate exactly the affected
+    // values.
+    //
+    // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
 
-    /// <summary>A claim with this version loads even if an entry exists.</summary>
+    /// <summary>
+    /// A special expected version with which a caller acquires a load lease even if the key already has an entry.
+    /// </summary>
     public const ulong AnyVersion = ulong.MaxValue;
 
-    /// <summary>What a right takes besides its key.</summary>
+    /// <summary>The estimated memory used by one load lease, in bytes, not counting its key.</summary>
     private const int BytesPerRight = 512;
 
-    /// <summary>Milliseconds that a silent caller may still deliver, if no other one has claimed.</summary>
+    /// <summary>
+    /// The time in milliseconds for which a caller that has stopped renewing its lease can still store its value,
+    /// unless another caller acquires the lease.
+    /// </summary>
     private const long Linger = 10_000;
 
     private readonly ConcurrentDictionary<CacheKey, LoadRight> _rights = new();
     private long _bytes;
 
-    /// <summary>Milliseconds after which a caller has overstayed.</summary>
+    /// <summary>
+    /// The load timeout in milliseconds. After it, a second caller may be granted a lease for the same key.
+    /// </summary>
     public long LoadTime { get; } = EntryTimes.InMilliseconds(loadTime);
 
-    /// <summary>The right to load a key; null if none is granted.</summary>
+    /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
     public LoadRight? Find(in CacheKey key) => Volatile.Read(ref _bytes) == 0 ? null : _rights.GetValueOrDefault(key);
 
-    /// <summary>Answers a claim, an extend or a release.</summary>
+    /// <summary>
+    /// Handles a request to acquire, renew or release a load lease. An acquire request waits, up to the time in its
+    /// header, while another caller holds the lease.
+    /// </summary>
     public async ValueTask<PeerResult> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         PeerItem item = request.Items[0];
@@ -68,8 +85,8 @@ internal sealed class LoadRights(
         }
     }
 
-    /// <summary>Ends a right, under its lock.</summary>
-    /// <returns>To be completed outside the lock.</returns>
+    /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
+    /// <returns>The signal that wakes the waiting callers. Complete it after releasing the lock.</returns>
     public TaskCompletionSource<RightMarks> EndLocked(in CacheKey key, LoadRight right)
     {
         right.IsEnded = true;
@@ -77,8 +94,11 @@ internal sealed class LoadRights(
         return right.Changed;
     }
 
-    /// <summary>Gives a ticket back, so that the next claim gets one.</summary>
-    /// <returns>Found, if nothing has overtaken the load.</returns>
+    /// <summary>
+    /// Releases a caller's lease token without storing a value, and wakes the waiting callers so that one of them can
+    /// acquire the lease.
+    /// </summary>
+    /// <returns>"Found" if no write or invalidation has superseded the caller's load; otherwise "not found".</returns>
     public PeerStatus Release(in PeerItem item)
     {
         if (Find(item.Key) is not { } right) return PeerStatus.NotFound;
@@ -87,7 +107,8 @@ internal sealed class LoadRights(
         {
             if (!right.Has(item.Expected)) return PeerStatus.NotFound;
             right.Release(item.Expected);
-            (changed, right.Changed) = (right.Changed, new TaskCompletionSource<RightMarks>());
+            changed = right.Changed;
+            right.Changed = new TaskCompletionSource<RightMarks>();
             if (right.SilentAt == 0) EndLocked(item.Key, right);
         }
 
@@ -96,16 +117,18 @@ internal sealed class LoadRights(
         return isCurrent ? PeerStatus.Found : PeerStatus.NotFound;
     }
 
-    /// <summary>Ends the right of a key that was written, if it has one.</summary>
+    /// <summary>Revokes the load lease of a key that was just written, if the key has a lease.</summary>
     public void End(in CacheKey key)
     {
         if (Find(key) is { } right) EndIf(key, right, static (_, _) => true);
     }
 
-    /// <summary>Ends the rights of keys that are not this node's any more.</summary>
+    /// <summary>
+    /// Revokes the load leases of all keys that match a predicate, such as keys that this node no longer owns.
+    /// </summary>
     public void EndWhere(Predicate<CacheKey> isMeant) => EndWhere((key, _) => isMeant(key));
 
-    /// <summary>Forgets the rights of callers that are gone.</summary>
+    /// <summary>Removes the load leases whose holders stopped renewing them more than ten seconds ago.</summary>
     public void Tick()
     {
         if (Volatile.Read(ref _bytes) > 0) EndWhere((_, right) => right.SilentAt + Linger < node.Time.Now);
@@ -113,16 +136,22 @@ internal sealed class LoadRights(
 
     private static int SizeOf(in CacheKey key) => BytesPerRight + key.Bytes.Length;
 
-    /// <returns>Null: wait until something has changed, or until that time.</returns>
+    /// <summary>Makes one attempt to acquire the load lease for a key.</summary>
+    /// <returns>
+    /// The result for the caller, or null if the caller must wait until <paramref name="changed"/> completes or until
+    /// the time <paramref name="freeAt"/>, and then try again.
+    /// </returns>
     private PeerResult? Claim(in PeerItem item, RightMarks marks, out Task<RightMarks> changed, out long freeAt)
     {
-        (changed, freeAt) = (Task.FromResult(RightMarks.None), 0);
+        changed = Task.FromResult(RightMarks.None);
+        freeAt = 0;
         if ((Find(item.Key) ?? Add(item.Key)) is not { } right) return new PeerResult(PeerStatus.Busy);
         lock (right.Gate)
         {
             if (right.IsEnded) return null;
 
-            // The second look of single flight: under the lock, a delivery is either here or has its ticket.
+            // Check the store again under the lease's lock: another caller's load has either stored its value by now,
+            // or still holds its lease token.
             EntryLook look = reader.Peek(item.Key, out _);
             if (look.VisibleVersion != 0 && look.Version != item.Expected && item.Expected != AnyVersion)
             {
@@ -131,7 +160,8 @@ internal sealed class LoadRights(
             }
 
             long now = node.Time.Now;
-            (changed, freeAt) = (right.Changed.Task, right.FreeAt(now));
+            changed = right.Changed.Task;
+            freeAt = right.FreeAt(now);
             if (freeAt > now) return null;
             ulong ticket = node.Clock.Next(look.Version);
             right.Grant(ticket, now);
@@ -142,7 +172,7 @@ internal sealed class LoadRights(
 
     private LoadRight? Add(in CacheKey key)
     {
-        // The key is copied: it is a slice of a message of any length.
+        // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
         var made = new LoadRight(LoadTime);
         bool fits = Interlocked.Add(ref _bytes, SizeOf(key)) <= bytes;
         LoadRight? right = fits ? _rights.GetOrAdd(new CacheKey(key.Bytes.ToArray()), made) : null;

@@ -7,25 +7,32 @@ using Pinyon.Store;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Receives the long value of a write before anything waits for the write.</summary>
-/// <param name="drafts">Where values are received.</param>
-/// <param name="replicated">What goes in front of a value that another owner sends.</param>
-/// <param name="views">The cluster.</param>
+/// <summary>
+/// Receives the large value of a write request into the store before the write starts, so that a slow sender blocks no
+/// other operation.
+/// </summary>
+/// <param name="drafts">Receives large values into the store.</param>
+/// <param name="replicated">Builds the entry prefix for a replicated value.</param>
+/// <param name="views">The source of the current cluster view.</param>
 internal sealed class ReceivedValues(LongWrites drafts, ReplicaEntries replicated, ViewPublisher views)
 {
-    /// <param name="request">A set or a replicate with one item, whose value is a stream.</param>
-    /// <param name="cancellationToken">Cancels the wait for room, and the receiving.</param>
-    /// <exception cref="IOException">The value did not come whole.</exception>
+    /// <summary>
+    /// Reads the streamed value of a write request into an uncommitted entry, or returns the reason for rejecting it.
+    /// </summary>
+    /// <param name="request">A set or replication request with a single item whose value is a stream.</param>
+    /// <param name="cancellationToken">Cancels waiting for free space and receiving the value.</param>
+    /// <exception cref="IOException">The value was not received completely.</exception>
     public async ValueTask<ReceivedValue> ReceiveAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         PeerItem item = request.Items[0];
         ClusterView view = views.Current;
         if (request.Operation.IsForOwner() && view.IsMoved(item.Key.Slot, request.Header, out PeerResult moved))
         {
-            return new ReceivedValue(request, moved);   // before any of it was read
+            return new ReceivedValue(request, moved); // Redirect the write before reading any of the value.
         }
 
-        // An owner that replicates lends what it sends, and must not wait for another member until then (ReplicaCall).
+        // Do not wait for free space when receiving a replica. The owner pins the value while sending it, and must not
+        // be blocked by another member during that time (see ReplicaCall).
         TimeSpan patience = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.Patience;
         (EntryDraft? draft, DraftStatus status) = await drafts.ReceiveAsync(
             item.Key, PrefixOf(request.Operation, item), item.Stream!, patience, cancellationToken);

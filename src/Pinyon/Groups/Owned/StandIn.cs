@@ -3,30 +3,35 @@ using Pinyon.Peers;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>Decides what this node may write in place of a slot's owner (R6).</summary>
+/// <summary>
+/// Decides which writes this node may accept as the fallback node for a slot whose owner is unreachable.
+/// </summary>
 internal static class StandIn
 {
-    // A caller asks a stand-in when it cannot reach the owner. That may be the caller's own trouble, so the stand-in
-    // asks the owner itself:
+    // A caller sends a write to a fallback node when it cannot reach the owner. The fault may lie with the caller, so
+    // the fallback node pings the owner itself:
     //
-    //   caller ── ✕ ── owner        It answers: others still write there, and two members would have the key at
-    //      └── stand-in ──┘         once. The stand-in refuses.
+    //   caller ── ✕ ── owner        The owner replies. Other nodes still write there, and accepting the write would
+    //      └── fallback ──┘         give the key two owners, so the fallback node refuses.
     //
-    //   caller ── ✕ ── owner        It does not: the stand-in writes, and the owner learns of it as soon as it can be
-    //      └── stand-in ✕─┘         reached.
+    //   caller ── ✕ ── owner        The owner does not reply. The fallback node accepts the write, and sends it to
+    //      └── fallback ✕─┘         the owner as a hint once the owner is reachable.
     //
-    // A condition or an update needs the entry, which a stand-in may not have, or not in its last state. That is
-    // refused in any case.
+    // Conditional writes and updates are always refused, because the fallback node may not have the current entry.
     //
-    // What a stand-in that leaves has written would end with it. So it names the next one, if there is one, and the
-    // request to that one is final: the members before are known to be down.
+    // A fallback node that is leaving would lose the writes that it accepts, so it redirects them to the next fallback
+    // node, if there is one. That request is final, because the earlier members are already known to be down.
 
-    /// <summary>Finds out which of the members before this node are down, if that is not known.</summary>
+    /// <summary>
+    /// Pings the members that precede this node in the preference lists of the request's slots, except those known to
+    /// be down, and waits for the results.
+    /// </summary>
     public static async ValueTask AskBeforeAsync(ClusterView view, PeerRequest request)
     {
         HashSet<MemberLink> unknown = NotDownBefore(view, request);
 
-        // A node that has just started has no clock but its own, which may be behind the entry's version (R2).
+        // If this node has no open link yet, ping all members to synchronize its clock. A node that has just started
+        // could otherwise assign a version below the entry's current version.
         if (!view.Links.Any(static link => link.State is LinkState.Open))
         {
             unknown.UnionWith(view.Links.Where(static link => link.State is not LinkState.Down));
@@ -35,33 +40,43 @@ internal static class StandIn
         if (unknown.Count > 0) await Task.WhenAll(unknown.Select(link => link.AnswersAsync()));
     }
 
-    /// <summary>The same for a load, which does not wait. If this node noticed the loss only seconds later, it would
-    /// hide what it has loaded before (<see cref="IViewObserver.Outdated"/>).</summary>
+    /// <summary>
+    /// Starts pinging the members that precede this node in the preference lists of a fallback load, without waiting.
+    /// If this node detected the owner's failure only seconds later, it would invalidate the entries that it had loaded
+    /// until then (see <see cref="IViewObserver.Outdated"/>).
+    /// </summary>
     public static void PingBefore(ClusterView view, PeerRequest request)
     {
         foreach (MemberLink link in NotDownBefore(view, request)) _ = link.AnswersAsync();
     }
 
-    /// <param name="view">The view by which this node answers.</param>
-    /// <param name="request">The write.</param>
-    /// <param name="place">The item of it.</param>
-    /// <param name="refused">The answer, if it is refused.</param>
+    /// <summary>
+    /// Returns whether this node must refuse a fallback write, because the write is conditional or an update, or
+    /// because a member earlier in the preference list is not down.
+    /// </summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="place">The index of the item to check.</param>
+    /// <param name="refused">The result to return if the write is refused.</param>
     public static bool IsRefused(ClusterView view, PeerRequest request, int place, out PeerResult refused)
     {
         PeerItem item = request.Items[place];
         int slot = item.Key.Slot;
-        bool isRefused = request.Header.StandIn > 0 && !view.IsMine(slot)
-            && (request.Operation.DependsOnEntry(item)
-                || (!request.Header.Final && view.LinksBefore(slot).Any(link => link.State is not LinkState.Down)));
-        refused = isRefused ? new PeerResult(PeerStatus.Refused) : default;
+        refused = default;
+        bool isFallbackWrite = request.Header.StandIn > 0 && !view.IsMine(slot);
+        if (!isFallbackWrite) return false;
+
+        bool isRefused = request.Operation.DependsOnEntry(item)
+            || (!request.Header.Final && view.LinksBefore(slot).Any(link => link.State is not LinkState.Down));
+        if (isRefused) refused = new PeerResult(PeerStatus.Refused);
         return isRefused;
     }
 
-    /// <summary>Names the next stand-in for a write that this node, which leaves, could accept.</summary>
-    /// <param name="view">The view by which this node answers.</param>
-    /// <param name="request">The write.</param>
-    /// <param name="slot">The slot of one of its items.</param>
-    /// <param name="moved">The answer, if there is a next one.</param>
+    /// <summary>Redirects a fallback write to the next available fallback node, because this node is leaving.</summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="slot">The slot of the item to redirect.</param>
+    /// <param name="moved">The redirect result, if another fallback node is available.</param>
     public static bool TryNameNext(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
     {
         moved = default;
@@ -70,7 +85,9 @@ internal static class StandIn
         for (int rank = own + 1; rank <= ClusterView.MostStandIns && rank < view.Members.Length; rank++)
         {
             if (view.LinkAt(slot, rank) is not { CanTake: true } next) continue;
-            _ = next.AnswersAsync();   // so that it is not named again if it is lost too
+            // Ping the next fallback node in the background, so that later writes are not redirected to it if it is
+            // down too.
+            _ = next.AnswersAsync();
             moved = new PeerResult(PeerStatus.Moved, Flags: (uint)rank | PeerResult.FinalStandIn, Owner: next.Member);
             return true;
         }

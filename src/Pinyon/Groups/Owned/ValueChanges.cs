@@ -6,16 +6,16 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>What becomes of a value that is changed in place: bytes in, bytes out.</summary>
-/// <remarks>Semantics and error cases are those of Redis: INCRBY, APPEND, SETRANGE.</remarks>
+/// <summary>Pure functions that compute the new value for an increment, an append or a set-range.</summary>
+/// <remarks>The semantics and error cases follow the Redis commands INCRBY, APPEND and SETRANGE.</remarks>
 internal static class ValueChanges
 {
-    /// <summary>Computes the new value.</summary>
-    /// <param name="item">The change, with the bytes that it brings.</param>
-    /// <param name="old">The value in place; null = no entry.</param>
-    /// <param name="longest">Bytes that a value can have at most.</param>
+    /// <summary>Computes the value that results from applying an update to the current value.</summary>
+    /// <param name="item">The update and its operand bytes.</param>
+    /// <param name="old">The current value, or null if the key has no entry.</param>
+    /// <param name="longest">The maximum size of the new value, in bytes.</param>
     /// <param name="value">The new value.</param>
-    /// <returns>Why there is no new value; null if there is.</returns>
+    /// <returns>Null on success; otherwise the failure status.</returns>
     public static PeerStatus? TryCompute(
         in PeerItem item, ReadOnlyMemory<byte>? old, int longest, out ReadOnlyMemory<byte> value)
     {
@@ -34,8 +34,8 @@ internal static class ValueChanges
         }
     }
 
-    // Strict, so that a value that was counted in looks the same whatever counts in it: no plus sign, no spaces, no
-    // zeros in front.
+    // Adds an amount to a number that is stored as decimal text. Only the canonical form is accepted (no plus sign,
+    // spaces or leading zeros), so that every client reads and writes a counter in the same format.
     private static PeerStatus? TryAdd(ReadOnlyMemory<byte> old, long amount, out ReadOnlyMemory<byte> value)
     {
         value = default;
@@ -45,7 +45,8 @@ internal static class ValueChanges
         if (!isNumber) return PeerStatus.NotANumber;
 
         long sum = unchecked(number + amount);
-        bool isOver = ((number ^ sum) & (amount ^ sum)) < 0;   // both have the sign that the sum does not have
+        // The addition overflowed if the sum's sign differs from the signs of both operands.
+        bool isOver = ((number ^ sum) & (amount ^ sum)) < 0;
         if (isOver) return PeerStatus.Overflow;
 
         value = Digits(sum);

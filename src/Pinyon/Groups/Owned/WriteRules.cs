@@ -3,11 +3,15 @@ using Pinyon.Store;
 
 namespace Pinyon.Groups.Owned;
 
-/// <summary>What all conditional writes of an entry have in common.</summary>
+/// <summary>
+/// Helpers for conditional writes: evaluating the condition, building compare-and-set options and creating failure
+/// results.
+/// </summary>
 internal static class WriteRules
 {
-    /// <param name="item">The condition.</param>
-    /// <param name="visible">The version of the entry as callers see it; 0 = no entry.</param>
+    /// <summary>Returns whether the item's write condition holds for the current entry.</summary>
+    /// <param name="item">The item that carries the condition and the expected version.</param>
+    /// <param name="visible">The entry's version as callers see it, or 0 if the key has no visible entry.</param>
     public static bool Holds(in PeerItem item, ulong visible) => item.When switch
     {
         Condition.Always => true,
@@ -16,14 +20,21 @@ internal static class WriteRules
         _ => visible != 0 && visible == item.Expected,
     };
 
-    /// <summary>Only if what is stored is still what was looked at; 0 = nothing was.</summary>
+    /// <summary>
+    /// Returns options that write <paramref name="version"/> only if the stored version is still
+    /// <paramref name="stored"/>, where 0 means that nothing is stored.
+    /// </summary>
     public static WriteOptions Against(ulong stored, ulong version) => stored == 0
         ? new WriteOptions(version, When: Condition.IfAbsent)
         : new WriteOptions(version, When: Condition.IfVersion, Expected: stored);
 
-    /// <summary>The condition does not hold against an entry of this version; 0 = no entry.</summary>
+    /// <summary>
+    /// Returns a "condition failed" result that reports the entry's current version, or 0 if there is no entry.
+    /// </summary>
     public static PeerResult Failed(ulong visible) => new(PeerStatus.ConditionFailed, Version: visible);
 
-    /// <summary>The write would have been given a version past its limit.</summary>
+    /// <summary>
+    /// Returns the result for a write that was rejected because its version would be past the write's deadline.
+    /// </summary>
     public static PeerResult Late(ulong version) => new(PeerStatus.Late, Version: version);
 }
