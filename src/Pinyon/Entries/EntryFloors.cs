@@ -5,26 +5,31 @@ using Pinyon.Text;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// What was cleared: no entry of the group, of a slot or of a tag at or below its floor counts any more (R8).
+/// The invalidation watermarks of a group. An entry is invalid if its version is at or below the watermark of the
+/// group, of its slot, or of one of its tags.
 /// </summary>
 internal sealed class EntryFloors
 {
-    // A floor hides at once what takes long to find and to remove, and what arrives late. A tag is known by its hash,
-    // which is the same at all members: two tags with one hash would hide a little too much, which a cache may do.
+    // Raising a watermark invalidates entries in constant time, including old entries that arrive later from other
+    // members. Tags are identified by a hash that is the same on all members. A hash collision invalidates extra
+    // entries, which is acceptable for a cache.
     //
-    // Each removal of a tag that has none adds a floor, so they are bounded twice:
+    // Each removal of a new tag adds a watermark, so their number is bounded in two ways:
     //
-    //   by age     a floor is forgotten once the sweep has removed everything that it hides here, and a tombstone's
-    //              life has passed since it was raised: nothing older can arrive then (R8)
-    //   by bytes   when the table is full, the lowest quarter of the floors becomes one floor for all tags that have
-    //              none. That hides too much rather than too little, is counted, and ends by age like the others.
+    //   by age    A watermark is dropped once the sweep has removed all local entries that it invalidates, and the
+    //             tombstone lifetime has passed, after which no older entry can arrive.
+    //   by size   When the table is full, the lowest quarter of the watermarks is merged into one watermark for all
+    //             tagged entries. This invalidates too much rather than too little. Merges are counted, and the
+    //             merged watermark ages out like the others.
     //
-    // So with a table of n floors, n removals of different tags within ten minutes hide exactly what they name.
+    // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes.
 
-    /// <summary>What one tag's floor takes: a node of the dictionary, and its bucket.</summary>
+    /// <summary>The memory used by one tag watermark, in bytes: a dictionary node and its bucket.</summary>
     public const int TagBytes = 64;
 
-    /// <summary>Of what is merged when the table is full.</summary>
+    /// <summary>
+    /// The divisor that gives the share of tag watermarks (the lowest quarter) to merge when the table is full.
+    /// </summary>
     private const int MergedPart = 4;
 
     private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
@@ -43,38 +48,49 @@ internal sealed class EntryFloors
     private long _merged;
     private long _raises;
 
-    /// <param name="bytes">What the floors of tags may take; at least one is kept.</param>
+    /// <summary>Creates an empty set of invalidation watermarks.</summary>
+    /// <param name="bytes">
+    /// The memory budget for tag watermarks, in bytes. There is always space for at least one.
+    /// </param>
     public EntryFloors(long bytes) => _maxTags = (int)Math.Clamp(bytes / TagBytes, 1, int.MaxValue);
 
-    /// <summary>No entry above this is hidden.</summary>
+    /// <summary>The highest of all watermarks. An entry with a higher version is certainly not invalidated.</summary>
     public ulong Highest => Volatile.Read(ref _highest);
 
-    /// <summary>How often a floor was raised.</summary>
+    /// <summary>
+    /// The number of times that any watermark has been raised. Change tokens use it to detect invalidations.
+    /// </summary>
     public long Raises => Volatile.Read(ref _raises);
 
     /// <summary>
-    /// Entries up to this version stay, but first levels take them as expired. It travels like the floor of a tag, and
-    /// is never forgotten.
+    /// The expiration watermark: entries up to this version stay in the store, but L1 caches treat them as expired. It
+    /// is exchanged between members like a tag watermark, and is never dropped.
     /// </summary>
     public ulong Expired => Volatile.Read(ref _expired);
 
-    /// <summary>Floors of tags that are remembered.</summary>
+    /// <summary>The number of tag watermarks that are currently stored.</summary>
     public int Tags => _tags.Count;
 
-    /// <summary>Floors of tags that had to become one for all other tags, because the table was full.</summary>
+    /// <summary>
+    /// The number of tag watermarks that were merged into <see cref="OtherTags"/> because the table was full.
+    /// </summary>
     public long Merged => Interlocked.Read(ref _merged);
 
-    /// <summary>The floor of all entries; 0 = none.</summary>
+    /// <summary>
+    /// The watermark that applies to all entries of the group, or 0 if the group has never been cleared.
+    /// </summary>
     public ulong Group => Volatile.Read(ref _group);
 
-    /// <summary>The floor of entries whose tags have none of their own; 0 = none.</summary>
+    /// <summary>The merged tag watermark, which applies to every tagged entry, or 0 if there is none.</summary>
     public ulong OtherTags => Volatile.Read(ref _otherTags);
 
-    /// <summary>The floors of tags, by their hash.</summary>
+    /// <summary>
+    /// Returns the tag watermarks as pairs of tag hash and version, including the expiration watermark.
+    /// </summary>
     public KeyValuePair<ulong, ulong>[] ToArray() =>
         Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(ExpiredTag, Expired)];
 
-    /// <summary>Hides all entries of the group up to a version.</summary>
+    /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
     public void RaiseGroup(ulong version)
     {
         lock (_lock)
@@ -84,7 +100,9 @@ internal sealed class EntryFloors
         }
     }
 
-    /// <summary>Hides all entries of some slots up to a version.</summary>
+    /// <summary>
+    /// Invalidates all entries in <paramref name="slots"/> whose version is at most <paramref name="version"/>.
+    /// </summary>
     public void RaiseSlots(SlotSet slots, ulong version)
     {
         if (slots.IsEmpty) return;
@@ -96,19 +114,24 @@ internal sealed class EntryFloors
         }
     }
 
-    /// <summary>Whether entries of a slot are hidden that are still to be removed.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="slot"/> has a watermark, which means that it may contain invalidated entries
+    /// that the sweep has not removed yet.
+    /// </summary>
     public bool HasLeftovers(int slot) => _slots.At(slot) != 0;
 
-    /// <summary>Hides all entries with a tag up to a version.</summary>
+    /// <summary>
+    /// Invalidates all entries with <paramref name="tag"/> whose version is at most <paramref name="version"/>.
+    /// </summary>
     public void RaiseTag(ReadOnlySpan<byte> tag, ulong version)
     {
         lock (_lock) RaiseTagLocked(MemberHash.Of(tag), version);
     }
 
-    /// <summary>Raises the floors that are lower here than at another member.</summary>
-    /// <param name="group">Its <see cref="Group"/>.</param>
-    /// <param name="otherTags">Its <see cref="OtherTags"/>.</param>
-    /// <param name="tags">Floors of tags, by their hash.</param>
+    /// <summary>Merges another member's watermarks into this set, raising each local watermark that is lower.</summary>
+    /// <param name="group">The other member's <see cref="Group"/> watermark.</param>
+    /// <param name="otherTags">The other member's <see cref="OtherTags"/> watermark.</param>
+    /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
     public void Raise(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
     {
         lock (_lock)
@@ -123,7 +146,9 @@ internal sealed class EntryFloors
         }
     }
 
-    /// <summary>Whether one of another member's floors is higher than here.</summary>
+    /// <summary>
+    /// Returns whether any of another member's watermarks is higher than the corresponding local watermark.
+    /// </summary>
     /// <inheritdoc cref="Raise"/>
     public bool IsBelow(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
     {
@@ -136,25 +161,34 @@ internal sealed class EntryFloors
     private ulong FloorOf(ulong tag) =>
         Math.Max(_group, tag == ExpiredTag ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
 
-    /// <summary>A pass over all entries begins, which removes what is hidden.</summary>
+    /// <summary>
+    /// Marks the start of a sweep, so that slot watermarks raised from now on are retained when that sweep completes.
+    /// </summary>
     public void BeginSweep()
     {
         lock (_lock) _raised = SlotSet.Empty;
     }
 
-    /// <summary>The pass is over. The floors of slots that were there when it began hide nothing any more, and are
-    /// forgotten: what the slot's next holder brings may have such versions, and counts.</summary>
+    /// <summary>
+    /// Marks the end of a sweep, and drops the slot watermarks that were not raised during it. Their entries have been
+    /// removed, and entries that are later migrated into those slots must be valid even with older versions.
+    /// </summary>
     public void EndSweep()
     {
         lock (_lock) _slots.Forget(except: _raised);
     }
 
-    /// <summary>Whether a slot has a floor.</summary>
+    /// <summary>Whether any slot has an invalidation watermark.</summary>
     public bool HasSlots => _slots.Any;
 
-    /// <summary>Forgets the floors of tags that have served their time.</summary>
-    /// <param name="swept">Everything that floors up to this version hide was removed from this node.</param>
-    /// <param name="old">Floors up to this version are older than a tombstone's life.</param>
+    /// <summary>
+    /// Drops the tag watermarks that are no longer needed: those at or below both <paramref name="swept"/> and
+    /// <paramref name="old"/>.
+    /// </summary>
+    /// <param name="swept">
+    /// The version up to which the sweep has removed all invalidated entries from this node.
+    /// </param>
+    /// <param name="old">The version up to which watermarks are older than the tombstone lifetime.</param>
     public void Forget(ulong swept, ulong old)
     {
         ulong limit = Math.Min(swept, old);
@@ -168,18 +202,26 @@ internal sealed class EntryFloors
         }
     }
 
-    /// <summary>Whether an entry does not count any more.</summary>
+    /// <summary>
+    /// Returns whether an entry is invalidated by the watermark of the group, its slot or one of its tags.
+    /// </summary>
     /// <param name="version">The entry's version.</param>
-    /// <param name="slot">Its key's slot.</param>
-    /// <param name="tags">Its <see cref="TagList"/>, or nothing.</param>
+    /// <param name="slot">The slot of the entry's key.</param>
+    /// <param name="tags">The entry's tags in <see cref="TagList"/> format, or an empty span.</param>
     public bool Hides(ulong version, int slot, ReadOnlySpan<byte> tags) =>
         version <= Highest && (version <= _slots.At(slot) || IsCleared(version, tags));
 
-    /// <summary>Whether a clear or the removal of a tag has ended an entry, wherever it is kept.</summary>
+    /// <summary>
+    /// Returns whether a clear or a tag removal has invalidated an entry. Slot watermarks, which apply only to this
+    /// node, are ignored.
+    /// </summary>
     public bool IsCleared(ulong version, ReadOnlySpan<byte> tags) =>
         version <= Volatile.Read(ref _group) || (!tags.IsEmpty && HidesTagged(version, tags));
 
-    /// <summary>Whether what a load of that version brings is cleared or expired already.</summary>
+    /// <summary>
+    /// Returns whether a load that started at <paramref name="version"/> has since been superseded by a clear, a tag
+    /// removal or the expiration watermark.
+    /// </summary>
     public bool IsOvertaken(ulong version, ReadOnlySpan<byte> tags) => version <= Expired || IsCleared(version, tags);
 
     private bool HidesTagged(ulong version, ReadOnlySpan<byte> tags)
@@ -213,7 +255,8 @@ internal sealed class EntryFloors
         RaiseHighestLocked(version);
     }
 
-    // The floor for all others first: a reader between the two lines sees too much hidden, not too little.
+    // Merges the lowest quarter of the tag watermarks into one. The merged watermark is raised before the individual
+    // ones are removed, so that a concurrent reader never sees an invalidated entry as valid.
     private void MergeLocked()
     {
         KeyValuePair<ulong, ulong>[] lowest =

@@ -2,13 +2,19 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Entries;
 
-/// <summary>An entry as it is to be understood now.</summary>
-/// <param name="State">What it is.</param>
-/// <param name="Value">The value without its prefix.</param>
-/// <param name="Flags">The caller's word.</param>
-/// <param name="Version">Of what is stored, whatever its state; 0 = nothing is.</param>
-/// <param name="TimeToLive">Milliseconds that remain, at least 1; 0 = it does not expire.</param>
-/// <param name="IsRefreshDue">It still serves, and is to be loaded anew.</param>
+/// <summary>
+/// The result of looking up a key in the local store, after watermarks and expiration have been applied.
+/// </summary>
+/// <param name="State">Whether the entry was found, and if not, why.</param>
+/// <param name="Value">The value, without the entry prefix.</param>
+/// <param name="Flags">The application-defined flags of the entry.</param>
+/// <param name="Version">
+/// The version of the stored entry, even if that entry is invalidated or stale, or 0 if nothing is stored.
+/// </param>
+/// <param name="TimeToLive">
+/// The remaining time to live in milliseconds (at least 1), or 0 if the entry does not expire.
+/// </param>
+/// <param name="IsRefreshDue">Whether the entry is still valid but should be reloaded in the background.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryLook(
     EntryState State,
@@ -18,18 +24,25 @@ internal readonly record struct EntryLook(
     long TimeToLive = 0,
     bool IsRefreshDue = false)
 {
-    /// <summary>The value of an entry that was opened, in the place of its bytes; to be disposed.</summary>
+    /// <summary>
+    /// The stream over a large value that was opened instead of copied, or null. The caller must dispose it.
+    /// </summary>
     public ValueStream? Stream { get; init; }
 
-    /// <summary>Milliseconds that others may keep a copy of it, if they are granted one; 0 = none.</summary>
+    /// <summary>
+    /// The time in milliseconds for which another member may serve this entry from its near cache, or 0 if the entry
+    /// must not be near-cached.
+    /// </summary>
     public long CopyFor { get; init; }
 
     /// <inheritdoc cref="EntryFloors.Expired"/>
     public bool IsExpired { get; init; }
 
-    /// <summary>Whether a loader would be asked for it.</summary>
+    /// <summary>Whether the lookup is a miss that requires a load, because the entry is absent or stale.</summary>
     public bool IsMissing => State is EntryState.Absent or EntryState.Overdue;
 
-    /// <summary>The version that callers compare with; 0 = for them there is no entry.</summary>
+    /// <summary>
+    /// The version that conditional writes compare against: the entry's version if the entry was found, otherwise 0.
+    /// </summary>
     public ulong VisibleVersion => State is EntryState.Found ? Version : 0;
 }

@@ -3,20 +3,23 @@ using System.Buffers.Binary;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// What must be known of an entry besides what the store keeps of each. It stands in front of the value, in marked
-/// entries only.
+/// Optional entry metadata for which the store has no fields: tags, refresh times and the "not found" marker. The
+/// prefix is stored in front of the value, and only in entries whose mark bit is set.
 /// </summary>
 internal readonly ref struct EntryPrefix
 {
-    //   kind (1)   [ refresh at (8)   expires at (8) ]   [ count (1)   { length (1)   tag } … ]   value
-    //     bit 0: there is no value, and that is known
-    //     bit 1: the two times are there, in milliseconds on this node's clock
-    //     bit 2: tags are there
-    //     bit 3: it was loaded in place of the owner
+    // The layout, with sizes in bytes:
     //
-    // The store's own time to live ends the entry; with a time of grace, that is later than `expires at`.
+    //   kind (1)   [ refresh at (8)   expires at (8) ]   [ count (1)   { length (1)   tag } … ]   value
+    //     bit 0: a negative cache entry (a cached "not found")
+    //     bit 1: the two times are present, in milliseconds on this node's clock
+    //     bit 2: tags are present
+    //     bit 3: the entry was loaded by a fallback node
+    //
+    // The store removes the entry at its own expiration time, which is later than "expires at" by the group's
+    // stale-if-error period.
 
-    /// <summary>The most bytes of a prefix.</summary>
+    /// <summary>The maximum size of a prefix, in bytes.</summary>
     public const int MaxLength = 1 + TimesLength + TagList.MaxLength;
 
     private const byte AbsentBit = 1;
@@ -25,27 +28,38 @@ internal readonly ref struct EntryPrefix
     private const byte ProvisionalBit = 8;
     private const int TimesLength = 16;
 
-    /// <summary>It is known that the key has no value.</summary>
+    /// <summary>
+    /// Whether this is a negative cache entry, which records that the loader found no value for the key.
+    /// </summary>
     public bool IsAbsent { get; init; }
 
-    /// <summary>A stand-in has loaded it, and knew nothing of the key. It yields to what the owner has (R3).</summary>
+    /// <summary>
+    /// Whether a fallback node loaded this entry without any previous state for the key. Such an entry loses against
+    /// the owner's entry, whatever their versions.
+    /// </summary>
     public bool IsProvisional { get; init; }
 
-    /// <summary>When to load it anew; 0 = there are no times.</summary>
+    /// <summary>
+    /// The time at which the entry is due to be reloaded, in monotonic milliseconds, or 0 if the prefix contains no
+    /// times.
+    /// </summary>
     public long RefreshAt { get; init; }
 
-    /// <summary>When its time to live ends; 0 = never, or there are no times.</summary>
+    /// <summary>
+    /// The time at which the entry's time to live ends, in monotonic milliseconds, or 0 if the entry does not expire or
+    /// the prefix contains no times.
+    /// </summary>
     public long ExpiresAt { get; init; }
 
-    /// <summary>The tags as they are kept, count first; empty = none.</summary>
+    /// <summary>The entry's tags in <see cref="TagList"/> format, or an empty span if the entry has no tags.</summary>
     public ReadOnlySpan<byte> Tags { get; init; }
 
-    /// <summary>Whether an entry needs a prefix at all.</summary>
+    /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
     public bool IsNeeded => IsAbsent || IsProvisional || RefreshAt != 0 || !Tags.IsEmpty;
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + Tags.Length;
 
-    /// <summary>Takes the prefix off a marked entry's bytes.</summary>
+    /// <summary>Parses the prefix at the start of an entry's stored bytes. The entry's mark bit must be set.</summary>
     public static EntryPrefix Read(ReadOnlySpan<byte> stored)
     {
         byte kind = stored[0];
@@ -70,17 +84,21 @@ internal readonly ref struct EntryPrefix
         };
     }
 
-    /// <summary>Puts off the next loading of a marked entry that has times.</summary>
+    /// <summary>
+    /// Overwrites the refresh time in an entry's stored bytes. The entry must have a prefix that contains times.
+    /// </summary>
     public static void PostponeRefresh(Span<byte> stored, long until) =>
         BinaryPrimitives.WriteInt64LittleEndian(stored[1..], until);
 
-    /// <summary>The prefix and the value, as they are stored.</summary>
+    /// <summary>Returns a new array with the encoded prefix followed by <paramref name="value"/>.</summary>
     public byte[] Before(ReadOnlySpan<byte> value)
     {
         var stored = new byte[Length + value.Length];
         bool hasTimes = RefreshAt != 0;
-        stored[0] = (byte)((IsAbsent ? AbsentBit : 0) | (hasTimes ? TimesBit : 0) | (Tags.IsEmpty ? 0 : TagsBit)
-            | (IsProvisional ? ProvisionalBit : 0));
+        if (IsAbsent) stored[0] |= AbsentBit;
+        if (hasTimes) stored[0] |= TimesBit;
+        if (!Tags.IsEmpty) stored[0] |= TagsBit;
+        if (IsProvisional) stored[0] |= ProvisionalBit;
         Span<byte> rest = stored.AsSpan(1);
         if (hasTimes)
         {

@@ -4,11 +4,17 @@ using Pinyon.Versions;
 
 namespace Pinyon.Entries;
 
-/// <summary>Looks at entries: separates value and prefix, and says what was cleared or is overdue.</summary>
+/// <summary>
+/// Reads entries from a group's store. Separates the prefix from the value, and applies invalidation watermarks and
+/// expiration.
+/// </summary>
 internal sealed class EntryReader(EntryStore store, EntryFloors floors, MonotonicTime time)
 {
-    /// <param name="key">The key.</param>
-    /// <param name="longest">Bytes that are copied at most; nothing is copied of an entry that has more.</param>
+    /// <summary>Looks up a key and copies its value out of the store.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="longest">
+    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLong"/>.
+    /// </param>
     public EntryLook Look(in CacheKey key, int longest = int.MaxValue)
     {
         long now = time.Now;
@@ -19,16 +25,17 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
             : LookAt(key, sink, now);
     }
 
-    /// <summary>Looks at an entry whose value is to be read where it lies.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="look">The entry without its value.</param>
-    /// <param name="pin">Where its bytes lie, if it is found; to be disposed.</param>
-    /// <param name="start">Where the value begins in them.</param>
-    /// <returns>False: the store lends too much already.</returns>
+    /// <summary>Looks up a key and pins its entry, so that the value can be read in place.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="look">The lookup result, without the value.</param>
+    /// <param name="pin">The pinned memory, or null if the entry was not found. The caller must dispose it.</param>
+    /// <param name="start">The offset of the value in the pinned bytes, after the prefix.</param>
+    /// <returns>False if the store's limit on pinned memory is reached.</returns>
     public bool TryPin(in CacheKey key, out EntryLook look, out EntryPin? pin, out int start)
     {
         long now = time.Now;
-        (look, start) = (new EntryLook(EntryState.Absent), 0);
+        look = new EntryLook(EntryState.Absent);
+        start = 0;
         if (!TryPinStored(key, out pin, out byte[] prefix)) return false;
         if (pin is null) return true;
 
@@ -41,11 +48,13 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return true;
     }
 
-    /// <summary>Lends the bytes of an entry as they are stored, prefix and all.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="pin">Where they lie, to be disposed; null if there is no entry.</param>
-    /// <param name="prefix">The first of them if the entry has a prefix: all of it at least.</param>
-    /// <returns>False: the store lends too much already.</returns>
+    /// <summary>Pins the raw bytes of an entry, including the prefix, without checking watermarks.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="pin">The pinned memory, or null if the key has no entry. The caller must dispose it.</param>
+    /// <param name="prefix">
+    /// A copy of the entry's first bytes, which include the whole prefix; empty if the entry has no prefix.
+    /// </param>
+    /// <returns>False if the store's limit on pinned memory is reached.</returns>
     public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix)
     {
         prefix = [];
@@ -54,15 +63,16 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return true;
     }
 
-    /// <summary>Looks at an entry whose value is to be read where it lies, while nothing keeps it there.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="info">What the store knows of it.</param>
-    /// <param name="start">Where the value begins in its bytes.</param>
+    /// <summary>Looks up a key and locates its value in the store without pinning or copying it.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="info">The store's metadata for the entry.</param>
+    /// <param name="start">The offset of the value in the stored bytes, after the prefix.</param>
     public EntryLook Locate(in CacheKey key, out EntryInfo info, out int start)
     {
         long now = time.Now;
         var sink = new PrefixSink();
-        (info, start) = (default, 0);
+        info = default;
+        start = 0;
         if (store.Read(key.Entry, now, ref sink) is not ReadStatus.Found) return new EntryLook(EntryState.Absent);
         info = sink.Info;
         byte[] prefix = sink.Prefix ?? [];
@@ -74,9 +84,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     public bool TryReadPart(in CacheKey key, ulong version, long start, Span<byte> target) =>
         store.TryReadPart(key.Entry, version, start, target, time.Now);
 
-    /// <summary>Looks at an entry that is about to change.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="kept">What is kept of it besides the value, if there is one.</param>
+    /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="kept">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
     public EntryLook Look(in CacheKey key, out KeptEntry kept)
     {
         long now = time.Now;
@@ -87,9 +97,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return LookAt(key, sink, now);
     }
 
-    /// <summary>Looks at all of an entry but its value, of which no byte is copied.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="kept">What is kept of it besides the value, if there is one.</param>
+    /// <summary>Looks up a key's state and metadata without returning the value.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="kept">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
     public EntryLook Peek(in CacheKey key, out KeptEntry kept)
     {
         long now = time.Now;
@@ -101,10 +111,12 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return LookAt(key, new CopySink(prefix, sink.Info), now) with { Value = default };
     }
 
-    /// <summary>The bytes as they are stored, prefix and all; null if there is no entry.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="info">What the store knows of it.</param>
-    /// <param name="longest">Nothing is copied of an entry that has more bytes.</param>
+    /// <summary>
+    /// Returns a copy of an entry's raw bytes, including the prefix, or null if the entry is missing or too large.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="info">The store's metadata for the entry.</param>
+    /// <param name="longest">The maximum number of bytes to copy.</param>
     public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int longest = int.MaxValue)
     {
         var sink = new CopySink(longest);
@@ -116,7 +128,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     /// <inheritdoc cref="EntryFloors.IsOvertaken"/>
     public bool IsOvertaken(ulong version, ReadOnlySpan<byte> tags) => floors.IsOvertaken(version, tags);
 
-    /// <summary>The bytes that an entry has, without reading them; 0 = no entry.</summary>
+    /// <summary>
+    /// Returns the stored length of an entry in bytes without copying it, or 0 if the key has no entry.
+    /// </summary>
     public long LengthOf(in CacheKey key)
     {
         var sink = new CopySink(-1);
@@ -124,11 +138,13 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return sink.Info.Length;
     }
 
-    /// <summary>Whether callers see an entry that a scan met. A touch only if its value is too long to be copied.
+    /// <summary>
+    /// Returns whether a scanned entry is visible to callers: not invalidated, stale or a cached "not found". The check
+    /// counts as an access only if the entry has a prefix and is too large for the scan to copy.
     /// </summary>
-    /// <param name="entry">The entry.</param>
-    /// <param name="slot">Its key's slot.</param>
-    /// <param name="isPlain">The group has no loader: what is there is a value, and its time is its own.</param>
+    /// <param name="entry">The entry that the scan is visiting.</param>
+    /// <param name="slot">The slot of the entry's key.</param>
+    /// <param name="isPlain">Whether the group has no loader, so that it has no stale or negative entries.</param>
     public bool Shows(scoped in ScannedEntry entry, int slot, bool isPlain)
     {
         EntryInfo info = entry.Info;
@@ -146,11 +162,13 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return !prefix.IsAbsent && !isOverdue && !floors.Hides(info.Version, slot, prefix.Tags);
     }
 
-    /// <summary>Whether a floor hides an entry that a scan met. A touch only if its value is too long to be copied.
+    /// <summary>
+    /// Returns whether a watermark invalidates a scanned entry. The check counts as an access only if the entry has a
+    /// prefix and is too large for the scan to copy.
     /// </summary>
-    /// <param name="entry">The entry.</param>
-    /// <param name="slot">Its key's slot.</param>
-    /// <param name="version">Which version of it is hidden.</param>
+    /// <param name="entry">The entry that the scan is visiting.</param>
+    /// <param name="slot">The slot of the entry's key.</param>
+    /// <param name="version">The version that was checked, for a conditional removal.</param>
     public bool IsHidden(scoped in ScannedEntry entry, int slot, out ulong version)
     {
         EntryInfo info = entry.Info;
@@ -198,8 +216,8 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
                 EntryState.KnownAbsent, Version: info.Version, TimeToLive: EntryTimes.Remaining(info.ExpiresAt, now));
         }
 
-        // Past its refresh time it still serves; past its time to live only if a load has just failed, which moved the
-        // refresh time on.
+        // An entry past its refresh time is still served. An entry past its time to live is served only shortly after a
+        // failed load, which postponed the refresh time (stale-if-error).
         bool isDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         bool isOverdue = isDue && expiresAt != 0 && now >= expiresAt;
@@ -231,7 +249,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return first;
     }
 
-    // The renewals of a copy are the touches of an entry with a time to idle (R10), so it ends well before that time.
+    // Returns how long the entry may stay in a near cache, in milliseconds. Near-cache hits do not reset the owner's
+    // idle timer, so the lifetime is at most a third of the time to idle; the next read at the owner then resets the
+    // timer.
     private static long CopyLife(long idle, long endsAt, long now)
     {
         long life = endsAt == 0
@@ -240,14 +260,21 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         return idle == 0 ? life : Math.Min(life, Math.Max(1, idle / 3));
     }
 
-    /// <param name="longest">A longer entry is not copied.</param>
+    /// <summary>Receives an entry from the store into a new array.</summary>
+    /// <param name="longest">
+    /// The maximum number of bytes to copy. For a larger entry, only the metadata is captured.
+    /// </param>
     private struct CopySink(int longest) : IEntrySink
     {
         public byte[]? Value;
         public EntryInfo Info;
 
         public CopySink(byte[] value, in EntryInfo info)
-            : this(int.MaxValue) => (Value, Info) = (value, info);
+            : this(int.MaxValue)
+        {
+            Value = value;
+            Info = info;
+        }
 
         public Span<byte> Reserve(scoped in EntryInfo info) =>
             Value = info.Length <= longest ? GC.AllocateUninitializedArray<byte>((int)info.Length) : null;
@@ -255,7 +282,10 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         public void Commit(scoped in EntryInfo info) => Info = info;
     }
 
-    /// <summary>Copies the bytes in which the prefix lies, of what has one.</summary>
+    /// <summary>
+    /// Receives an entry's metadata from the store and, if the entry has a prefix, copies enough leading bytes to
+    /// contain that prefix.
+    /// </summary>
     private struct PrefixSink : IEntrySink
     {
         public byte[]? Prefix;

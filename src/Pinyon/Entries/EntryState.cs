@@ -1,20 +1,22 @@
 namespace Pinyon.Entries;
 
-/// <summary>What a look at a key found.</summary>
+/// <summary>The state of a key, as determined by a lookup in the local store.</summary>
 internal enum EntryState : byte
 {
-    /// <summary>Nothing that counts: no entry, or one that was cleared.</summary>
+    /// <summary>The key has no entry, or its entry has been invalidated.</summary>
     Absent,
 
-    /// <summary>A value to return.</summary>
+    /// <summary>The key has a valid value.</summary>
     Found,
 
-    /// <summary>The knowledge that the key has no value.</summary>
+    /// <summary>The key has a negative cache entry: the loader reported that no value exists.</summary>
     KnownAbsent,
 
-    /// <summary>A value whose time is over, and that serves only if it cannot be loaded anew.</summary>
+    /// <summary>
+    /// The value's time to live has passed. The value may be served only if reloading fails (stale-if-error).
+    /// </summary>
     Overdue,
 
-    /// <summary>Something that is longer than was asked for, so it was not read.</summary>
+    /// <summary>The entry is larger than the lookup's size limit, so its value was not copied.</summary>
     TooLong,
 }

@@ -4,17 +4,20 @@ using Pinyon.Versions;
 
 namespace Pinyon.Entries;
 
-/// <summary>Returns, piece by piece, the memory of what floors hide, and forgets floors that have served.</summary>
+/// <summary>
+/// Incrementally scans a group's store to remove the entries that watermarks have invalidated, and drops watermarks
+/// that are no longer needed.
+/// </summary>
 internal sealed class EntrySweep(
     EntryStore store, EntryReader reader, EntryFloors floors, HybridClock clock, MonotonicTime time)
 {
-    // Each removal of a tag begins a walk over all entries below it, so what stays must not feel it: a look would count
-    // as a hit, restart the time to idle and copy the value. The walk decides by what the scan hands out, without a
-    // touch; only values above 64 KiB with a prefix are looked at.
+    // Every tag removal starts a scan of all older entries, so the scan must not disturb the entries that remain. A
+    // normal lookup would count as a hit, reset the idle timer and copy the value. The sweep therefore uses only the
+    // data that the store's scan provides, and does a lookup only for entries above 64 KiB that have a prefix.
 
     private static readonly TimeSpan TombstoneLife = TimeSpan.FromMilliseconds(EntryTimes.TombstoneLife);
 
-    /// <summary>How often floors are looked through for those that have served, in milliseconds.</summary>
+    /// <summary>The interval between checks for tag watermarks that can be dropped, in milliseconds.</summary>
     private const long ForgetInterval = 10_000;
 
     private ulong _cursor;
@@ -22,16 +25,19 @@ internal sealed class EntrySweep(
     private ulong _done;
     private long _forgotAt;
 
-    /// <summary>Whether old floors stay: a member is down, and may have missed them.</summary>
+    /// <summary>
+    /// Whether old tag watermarks must be retained, because a member is down and may have missed them.
+    /// </summary>
     public bool KeepsFloors { get; set; }
 
-    /// <summary>Looks at about so many entries; not to be called by two threads at once.</summary>
+    /// <summary>Advances the sweep by about <paramref name="count"/> entries. This method is not thread-safe.</summary>
     public void Step(int count)
     {
         if (_cursor == 0)
         {
             ForgetFloors();
-            floors.BeginSweep();   // first: what is raised from here on may be above the target
+            // Begin the sweep before reading the target, so that any watermark raised above the target is retained.
+            floors.BeginSweep();
             _target = floors.Highest;
             if (_target == _done && !floors.HasSlots) return;
         }

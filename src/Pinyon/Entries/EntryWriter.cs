@@ -3,21 +3,23 @@ using Pinyon.Versions;
 
 namespace Pinyon.Entries;
 
-/// <summary>Writes entries: puts the prefix before the value where one is needed, and refuses what is too
-/// large.</summary>
+/// <summary>
+/// Writes entries to a group's store, adding the <see cref="EntryPrefix"/> where one is needed and rejecting values
+/// that are too large.
+/// </summary>
 internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
 {
-    /// <summary>Bytes that a value can have at most; the store may have room for less.</summary>
+    /// <summary>
+    /// The upper limit on the size of a value, in bytes. The store can still reject a smaller value that does not fit.
+    /// </summary>
     public int LongestValue { get; init; } = StoreOptions.MaxValueBytesLimit;
 
-    /// <summary>Stores a value with what must be known of it besides.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="prefix">Stored in front of the value if anything in it says more than the store itself
-    /// keeps.</param>
-    /// <param name="value">The value.</param>
-    /// <param name="options">Version, flags, times and condition; the mark is set here.</param>
-    /// <param name="received">The value and its prefix, if they were received in the store; then there is no other
-    /// value.</param>
+    /// <summary>Stores a value together with its prefix.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
+    /// <param name="value">The value. Ignored if <paramref name="received"/> is not null.</param>
+    /// <param name="options">The version, flags, expiration and condition. This method sets the mark bit.</param>
+    /// <param name="received">An uncommitted entry that already contains the prefix and a large value, or null.</param>
     public WriteResult Write(
         in CacheKey key,
         in EntryPrefix prefix,
@@ -31,25 +33,33 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
             : WriteStored(key, marked.Mark ? prefix.Before(value) : value, marked);
     }
 
-    /// <summary>Stores bytes that have their prefix already.</summary>
+    /// <summary>Stores raw bytes that already include the entry's prefix, if it has one.</summary>
     public WriteResult WriteStored(in CacheKey key, ReadOnlySpan<byte> stored, in WriteOptions options) =>
         stored.Length > StoreOptions.MaxValueBytesLimit
             ? new WriteResult(WriteStatus.TooLarge, 0)
             : store.Write(key.Entry, stored, options, time.Now);
 
-    /// <summary>Removes an entry; with a version and an expiry it leaves a tombstone.</summary>
+    /// <summary>
+    /// Removes an entry. If <paramref name="options"/> has a version and an expiration time, the store leaves a
+    /// tombstone.
+    /// </summary>
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
         store.Remove(key.Entry, options, time.Now);
 
-    /// <summary>Whether a key has neither an entry nor a tombstone. It probes with a removal at version 1, which loses
-    /// against both, and leaves no tombstone because it has no end.</summary>
+    /// <summary>
+    /// Returns whether a key has neither an entry nor a tombstone. The check attempts a removal at version 1, which
+    /// loses against both, and which leaves no tombstone because it has no expiration time.
+    /// </summary>
     public bool IsBlank(in CacheKey key) =>
         Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
 
-    /// <summary>The highest version of the tombstones that went early, of this key or of others.</summary>
+    /// <summary>
+    /// Returns the tombstone watermark for <paramref name="key"/>: the highest version among the tombstones that were
+    /// evicted early, for this key or for keys that share its watermark.
+    /// </summary>
     public ulong FloorOf(in CacheKey key) => store.FloorAt(key.Slot % store.Floors);
 
-    /// <summary>Gives an entry another version or other times.</summary>
+    /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     public WriteResult Expire(in CacheKey key, in WriteOptions options) =>
         store.Expire(key.Entry, options, time.Now);
 }

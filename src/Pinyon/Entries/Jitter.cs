@@ -1,13 +1,17 @@
 namespace Pinyon.Entries;
 
-/// <summary>Shortens times by a random part of them, so that what came together does not go together.</summary>
-/// <param name="part">The most that is taken off, 0 to 1.</param>
-/// <param name="seed">Equal seeds shorten in the same way, call for call.</param>
+/// <summary>
+/// Shortens expiration times by a random fraction, so that entries that were stored together do not all expire
+/// together.
+/// </summary>
+/// <param name="part">The maximum fraction to subtract, from 0 to 1.</param>
+/// <param name="seed">The random seed. Equal seeds produce the same sequence.</param>
 internal sealed class Jitter(double part, ulong seed)
 {
     private long _calls;
 
-    /// <returns>At least 1 for what is at least 1.</returns>
+    /// <summary>Reduces <paramref name="milliseconds"/> by a random fraction.</summary>
+    /// <returns>The shortened time, which is at least 1 for any positive input.</returns>
     public long Shorten(long milliseconds)
     {
         if (milliseconds <= 0 || part <= 0)
@@ -19,7 +23,7 @@ internal sealed class Jitter(double part, ulong seed)
         return Math.Max(1, milliseconds - (long)(milliseconds * part * random));
     }
 
-    // SplitMix64: Steele, Lea, Flood, "Fast splittable pseudorandom number generators" (2014).
+    // The SplitMix64 mixing function: Steele, Lea and Flood, "Fast splittable pseudorandom number generators" (2014).
     private static ulong Mix(ulong x)
     {
         x *= 0x9E3779B97F4A7C15;

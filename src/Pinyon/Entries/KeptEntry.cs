@@ -3,25 +3,29 @@ using Pinyon.Store;
 
 namespace Pinyon.Entries;
 
-/// <summary>What an entry has besides its value and its flags: what a change of it may have to keep.</summary>
-/// <param name="ExpiresAt">When its time to live ends; 0 = never.</param>
-/// <param name="EndsAt">When the store drops it, a time of grace later; 0 = never.</param>
-/// <param name="Idle">Its time to idle; 0 = none.</param>
-/// <param name="RefreshAt">When to load it anew; 0 = never.</param>
-/// <param name="Tags">Its <see cref="TagList"/>; empty = none.</param>
+/// <summary>
+/// The expiration times and tags of a stored entry, which an update must preserve. Times are in monotonic milliseconds.
+/// </summary>
+/// <param name="ExpiresAt">The time at which the time to live ends, or 0 if the entry does not expire.</param>
+/// <param name="EndsAt">
+/// The time at which the store removes the entry, after any stale-if-error period, or 0 for never.
+/// </param>
+/// <param name="Idle">The time to idle, or 0 for no idle limit.</param>
+/// <param name="RefreshAt">The time at which the entry is due to be reloaded, or 0 for never.</param>
+/// <param name="Tags">The tags in <see cref="TagList"/> format, or empty if the entry has no tags.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct KeptEntry(
     long ExpiresAt, long EndsAt, long Idle, long RefreshAt = 0, ReadOnlyMemory<byte> Tags = default)
 {
-    /// <summary>Bytes of its value, without a prefix.</summary>
+    /// <summary>The length of the value in bytes, excluding the prefix.</summary>
     public long Length { get; init; }
 
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
     public bool IsProvisional { get; init; }
 
-    /// <summary>Takes it from what the store has.</summary>
-    /// <param name="info">What the store knows.</param>
-    /// <param name="stored">The bytes of a marked entry, its whole prefix at least.</param>
+    /// <summary>Extracts an entry's metadata from the store's fields and the entry's prefix.</summary>
+    /// <param name="info">The store's metadata for the entry.</param>
+    /// <param name="stored">The entry's stored bytes. They must include the whole prefix if the entry has one.</param>
     public static KeptEntry Of(in EntryInfo info, byte[] stored)
     {
         if (!info.Mark) return new(info.ExpiresAt, info.ExpiresAt, info.Idle) { Length = info.Length };

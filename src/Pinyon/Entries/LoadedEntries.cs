@@ -4,15 +4,19 @@ using Pinyon.Versions;
 
 namespace Pinyon.Entries;
 
-/// <summary>Keeps what loads bring, for as long as the loader or the group says.</summary>
+/// <summary>
+/// Stores the results of loads in a group's store, applying expiration, refresh, negative caching and stale-if-error.
+/// </summary>
 internal sealed class LoadedEntries(
     EntryReader reader, EntryWriter writer, EntryTimes times, HybridClock clock, MonotonicTime time) : ILoadTarget
 {
-    /// <summary>After a load that failed, how long the old value serves before the next attempt, in milliseconds.
+    /// <summary>
+    /// The time for which the old value is served after a failed load before the next load is attempted, in
+    /// milliseconds.
     /// </summary>
     private const long RetryAfter = 1000;
 
-    /// <summary>Whether this node answers for a slot in place of a lost owner (R6).</summary>
+    /// <summary>Returns whether this node is serving the given slot as a fallback for an unreachable owner.</summary>
     public required Func<int, bool> StandsIn { get; init; }
 
     public ulong NextVersion() => clock.Next();
@@ -102,13 +106,16 @@ internal sealed class LoadedEntries(
         }
     }
 
-    // A load over a write or a tombstone is not provisional: if it yielded, what those have replaced could come back.
+    // Returns whether a fallback node is loading a key for which it has no write or tombstone. A load that replaces a
+    // write or a tombstone must not be provisional: if it lost against the owner's entry, the value that was
+    // overwritten or deleted could reappear.
     private bool WouldBeProvisional(in CacheKey key) => StandsIn(key.Slot)
         && (reader.Peek(key, out KeptEntry kept) is { State: EntryState.Absent, Version: > 0 }
             || kept.IsProvisional
             || writer.IsBlank(key));
 
-    // An old value that a load has overtaken must not be found again, whether or not there is a new one to keep.
+    // Removes the entry that a load has superseded, so that the old value is not served even though the load's result
+    // is not being stored.
     private void Drop(in CacheKey key, ulong version) =>
         writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer));
 
@@ -118,15 +125,17 @@ internal sealed class LoadedEntries(
         if (status is WriteStatus.TooLarge) Drop(key, options.Version);
     }
 
-    // Due for another load: when the group says so, else, with a grace time, when its own time is over.
+    // Returns the time at which the entry should be reloaded: after the group's refresh interval if that precedes
+    // expiration, otherwise at expiration if stale-if-error is enabled, otherwise 0 (never).
     private long RefreshAt(long now, long expiresAt)
     {
         long refreshAt = EntryTimes.At(times.RefreshAfter(), now);
         bool isBeforeTheEnd = refreshAt != 0 && (expiresAt == 0 || refreshAt < expiresAt);
-        return isBeforeTheEnd ? refreshAt : times.Grace == 0 ? 0 : expiresAt;
+        if (isBeforeTheEnd) return refreshAt;
+        return times.Grace == 0 ? 0 : expiresAt;
     }
 
-    // The same entry, with the same version and times, and a later moment for its next load.
+    // After a failed load, postpones the entry's next reload by one second. The version and expiration are unchanged.
     private void PostponeRefresh(in CacheKey key)
     {
         byte[]? stored = reader.ReadStored(key, out EntryInfo info);

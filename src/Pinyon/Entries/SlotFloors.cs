@@ -2,10 +2,13 @@ using Pinyon.Routing;
 
 namespace Pinyon.Entries;
 
-/// <summary>A version for each slot at or below which no entry of the slot counts. Readers take no lock.</summary>
+/// <summary>
+/// Stores one invalidation watermark per hash slot. Entries whose version is at or below their slot's watermark are
+/// invalid. Reads are lock-free.
+/// </summary>
 internal sealed class SlotFloors
 {
-    // Made in parts of 128 slots when the first of them is raised: a group whose slots never move pays 1 KiB.
+    // The watermarks are allocated lazily in blocks of 128 slots, so a group whose slots never move uses only 1 KiB.
 
     private const int PartBits = 7;
     private const int PartLength = 1 << PartBits;
@@ -13,7 +16,7 @@ internal sealed class SlotFloors
     private readonly ulong[]?[] _parts = new ulong[]?[KeySlot.Count >> PartBits];
     private int _made;
 
-    /// <summary>Whether there is a floor.</summary>
+    /// <summary>Whether any slot has a watermark.</summary>
     public bool Any => Volatile.Read(ref _made) > 0;
 
     public ulong At(int slot) =>
@@ -21,7 +24,10 @@ internal sealed class SlotFloors
             ? Volatile.Read(ref part[slot & (PartLength - 1)])
             : 0;
 
-    /// <summary>Raises a slot's floor. One caller at a time; a floor never falls, but is forgotten.</summary>
+    /// <summary>
+    /// Raises a slot's watermark to <paramref name="version"/> unless it is already higher. Calls must not run
+    /// concurrently.
+    /// </summary>
     public void Raise(int slot, ulong version)
     {
         ref ulong[]? place = ref _parts[slot >> PartBits];
@@ -35,7 +41,10 @@ internal sealed class SlotFloors
         if (version > floor) Volatile.Write(ref floor, version);
     }
 
-    /// <summary>Forgets the floors of all slots but some. One caller at a time.</summary>
+    /// <summary>
+    /// Resets the watermarks of all slots except those in <paramref name="except"/>, and frees empty blocks. Calls must
+    /// not run concurrently.
+    /// </summary>
     public void Forget(SlotSet except)
     {
         for (int i = 0; i < _parts.Length; i++)

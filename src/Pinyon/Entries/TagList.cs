@@ -5,16 +5,24 @@ using Pinyon.Text;
 
 namespace Pinyon.Entries;
 
-/// <summary>An entry's tags in one row of bytes: how many, then each with its length in front.</summary>
+/// <summary>
+/// Encodes and decodes an entry's tags: one byte for the count, then each tag preceded by one byte for its length.
+/// </summary>
 internal static class TagList
 {
-    /// <summary>The most bytes of a list.</summary>
+    /// <summary>The maximum size of an encoded tag list, in bytes.</summary>
     public const int MaxLength = 1 + LoadResultRules.MaxTags * (1 + LoadResultRules.MaxTagBytes);
 
-    /// <summary>Stands for more tags than an entry can have: the removal of any tag removes the entry.</summary>
+    /// <summary>
+    /// A reserved wildcard tag for entries that have too many tags to store. Removing any tag invalidates an entry that
+    /// has this tag.
+    /// </summary>
     public const string Any = "\0any";
 
-    /// <summary>No entry has this tag. Its floor is <see cref="EntryFloors.Expired"/>.</summary>
+    /// <summary>
+    /// A reserved tag that no entry has. Removing this tag raises the expiration watermark,
+    /// <see cref="EntryFloors.Expired"/>.
+    /// </summary>
     public const string Expired = "\0expired";
 
     public static byte[] Of(IReadOnlyList<string> tags) =>
@@ -22,7 +30,7 @@ internal static class TagList
 
     public static byte[] Of(IReadOnlyList<ReadOnlyMemory<byte>> tags) => Pack(tags.Count, tags);
 
-    /// <summary>The bytes of the list that begins here.</summary>
+    /// <summary>Returns the size in bytes of the encoded tag list at the start of <paramref name="bytes"/>.</summary>
     public static int LengthOf(ReadOnlySpan<byte> bytes)
     {
         int length = 1;
@@ -34,7 +42,10 @@ internal static class TagList
         return length;
     }
 
-    /// <summary>Takes the first tag off; to be called as often as the count says, which was cut off.</summary>
+    /// <summary>
+    /// Returns the next tag and advances <paramref name="rest"/> past it. The caller skips the count byte first, and
+    /// calls this method once per tag.
+    /// </summary>
     public static ReadOnlySpan<byte> Next(ref ReadOnlySpan<byte> rest)
     {
         ReadOnlySpan<byte> tag = rest.Slice(1, rest[0]);
@@ -42,7 +53,7 @@ internal static class TagList
         return tag;
     }
 
-    /// <summary>The tags one by one, copied.</summary>
+    /// <summary>Decodes a tag list into an array with a copy of each tag.</summary>
     public static ImmutableArray<ReadOnlyMemory<byte>> ToItems(ReadOnlySpan<byte> list)
     {
         var tags = new ReadOnlyMemory<byte>[list[0]];

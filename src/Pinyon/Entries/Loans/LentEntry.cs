@@ -2,8 +2,10 @@ using Pinyon.Store;
 
 namespace Pinyon.Entries.Loans;
 
-/// <summary>An entry as it is stored, whose value is read where it lies.</summary>
-/// <param name="Info">What the store knows of it; the default if there is no entry.</param>
-/// <param name="Prefix">The bytes in front of its value, and some of those behind them; empty if it has none.</param>
-/// <param name="Stream">The value, to be disposed; null if there is no entry.</param>
+/// <summary>A stored entry whose memory is pinned, so that its value can be streamed without copying.</summary>
+/// <param name="Info">The store's metadata for the entry, or <c>default</c> if the key has no entry.</param>
+/// <param name="Prefix">
+/// The entry's first bytes, which include the whole prefix; empty if the entry has no prefix.
+/// </param>
+/// <param name="Stream">The stream over the value, or null if the key has no entry. The caller must dispose it.</param>
 internal sealed record LentEntry(EntryInfo Info, byte[] Prefix, ValueStream? Stream);

@@ -2,40 +2,47 @@ using Pinyon.Store;
 
 namespace Pinyon.Entries.Loans;
 
-/// <summary>Reads a long value where it lies in the store.</summary>
+/// <summary>A stream that reads a large value directly from the store's memory.</summary>
 /// <remarks>
-/// While it is pinned it stays as it was, whatever happens to its entry. Without a pin it can be read as long as the
-/// entry is there.
+/// While the value is pinned, it stays readable even if the entry is replaced or removed. Without a pin, reading fails
+/// as soon as the entry changes.
 /// </remarks>
-/// <param name="reader">Reads what is not pinned.</param>
-/// <param name="key">The key.</param>
-/// <param name="info">The entry.</param>
-/// <param name="start">Where the value begins in it, behind its prefix.</param>
+/// <param name="reader">Reads from the store while the value is not pinned.</param>
+/// <param name="key">The entry's key.</param>
+/// <param name="info">The store's metadata for the entry.</param>
+/// <param name="start">The offset of the value in the stored bytes, after the prefix.</param>
 internal sealed class LentStream(EntryReader reader, CacheKey key, EntryInfo info, int start)
     : ValueStream(info.Length - start)
 {
-    /// <summary>What is read at once without a pin, under a lock of the store.</summary>
+    /// <summary>
+    /// The maximum number of bytes per read while the value is not pinned. Such a read holds a store lock.
+    /// </summary>
     private const int LongestPart = 64 << 10;
 
     private readonly Lock _lock = new();
     private EntryPin? _pin;
     private int _piece;
-    private long _before;   // bytes of the pieces before it
+    private long _before; // The total length of the pinned segments before the current segment, in bytes.
     private bool _isClosed;
 
-    /// <summary>Keeps the value as it is; released with the stream.</summary>
+    /// <summary>The pin that prevents the value's memory from being freed. Disposing the stream releases it.</summary>
     public EntryPin? Pin
     {
         init => _pin = value;
     }
 
-    /// <summary>Its place among those that are pinned; of <see cref="LongReads"/>.</summary>
+    /// <summary>
+    /// This stream's node in the list of pinned streams that <see cref="LongReads"/> maintains, or null if the stream
+    /// is not listed.
+    /// </summary>
     public LinkedListNode<LentStream>? Place { get; set; }
 
-    /// <summary>Called once, when the stream was closed.</summary>
+    /// <summary>A callback that is invoked once, when the stream is disposed.</summary>
     public Action<LentStream>? Closed { get; set; }
 
-    /// <summary>Gives the pin back; the stream reads on without it.</summary>
+    /// <summary>
+    /// Releases the pin early. The stream continues to read from the store for as long as the entry is unchanged.
+    /// </summary>
     public void Unpin()
     {
         lock (_lock)
@@ -47,7 +54,8 @@ internal sealed class LentStream(EntryReader reader, CacheKey key, EntryInfo inf
 
     protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
-        // A client that leaves disposes the stream while another thread may be copying out of the store's memory.
+        // Hold the lock while copying, because a disconnecting client can dispose the stream and unpin the memory from
+        // another thread.
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
@@ -85,6 +93,6 @@ internal sealed class LentStream(EntryReader reader, CacheKey key, EntryInfo inf
         destination = destination[..Math.Min(destination.Length, LongestPart)];
         return reader.TryReadPart(key, info.Version, start + Position, destination)
             ? destination.Length
-            : throw new IOException("The value was replaced before it was read to its end.");
+            : throw new IOException("The value was replaced before it had been read completely.");
     }
 }

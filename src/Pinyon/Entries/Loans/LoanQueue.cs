@@ -3,13 +3,14 @@ using System.Threading.Channels;
 namespace Pinyon.Entries.Loans;
 
 /// <summary>
-/// Waits for memory that the store lends for long values: only so much at once, and to each in turn.
+/// A FIFO queue of callers that wait for store memory to pin or to receive a large value. The store limits the amount
+/// of such memory.
 /// </summary>
 internal sealed class LoanQueue
 {
-    // The first in the queue waits for a loan to end, and tries again; the others wait for its place. It also tries now
-    // and then without that, because a loan may have become too slow to be left alone.
-    // One signal without a waiter is kept.
+    // Only the caller at the head of the queue retries; the others wait to become the head. The head retries whenever
+    // memory is released, and also every 100 ms, because a slow transfer may have become eligible for cancellation. A
+    // release signal that arrives while nobody is waiting is retained for the next waiter.
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
@@ -23,21 +24,30 @@ internal sealed class LoanQueue
         _place.Writer.TryWrite(true);
     }
 
-    /// <summary>The queue for the other kind of loan: both share the room of a part of the store.</summary>
+    /// <summary>
+    /// The companion queue, which is signalled together with this one. Readers and writers of large values have
+    /// separate queues, but share one memory limit.
+    /// </summary>
     public LoanQueue? Other { get; set; }
 
-    /// <summary>A loan has ended.</summary>
+    /// <summary>
+    /// Signals that pinned or reserved memory was released, which wakes the head of this queue and of the companion
+    /// queue.
+    /// </summary>
     public void End()
     {
         _ended.Writer.TryWrite(true);
         Other?._ended.Writer.TryWrite(true);
     }
 
-    /// <summary>Waits until a loan is granted.</summary>
-    /// <param name="tryTake">Asks the store.</param>
-    /// <param name="patience">How long the caller can wait.</param>
+    /// <summary>
+    /// Waits for this caller's turn, and then retries <paramref name="tryTake"/> until it succeeds or the timeout
+    /// expires.
+    /// </summary>
+    /// <param name="tryTake">Attempts to pin or reserve the memory in the store.</param>
+    /// <param name="patience">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>False: there was none in time.</returns>
+    /// <returns>True if the memory was acquired; false if the wait timed out.</returns>
     public async ValueTask<bool> WaitAsync(
         Func<bool> tryTake, TimeSpan patience, CancellationToken cancellationToken)
     {

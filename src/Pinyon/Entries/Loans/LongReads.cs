@@ -2,28 +2,35 @@ using Pinyon.Store;
 
 namespace Pinyon.Entries.Loans;
 
-/// <summary>Lets long values be read in pieces, where they lie.</summary>
+/// <summary>
+/// Opens large values as streams that read directly from the store, and manages the limited amount of memory that can
+/// be pinned.
+/// </summary>
 internal sealed class LongReads(EntryReader reader, TimeProvider time)
 {
-    // The store pins only so much at once, and what is pinned may be read slowly, even on purpose. So no caller waits
-    // for a reader: when there is no room, the value that was pinned first is unpinned, until the new one fits. Its
-    // reader goes on as long as the entry is there, and breaks off if it was replaced. What is sent to replicas, and
-    // the old value of an update, stay pinned.
+    // The store limits pinned memory, and a client can read slowly, even deliberately. So that no caller has to wait
+    // for a slow reader, the oldest streams are unpinned until the new value fits. An unpinned stream continues while
+    // its entry is unchanged, and fails if the entry is replaced. Values that are being sent to replicas, and previous
+    // values that updates return, are never unpinned early.
 
     private readonly Lock _lock = new();
     private readonly LinkedList<LentStream> _pinned = [];
 
-    /// <summary>Those that wait until something can be lent.</summary>
+    /// <summary>The queue of callers that are waiting to pin a value.</summary>
     public LoanQueue Queue { get; } = new(time);
 
-    /// <summary>Opens an entry.</summary>
-    /// <returns>The entry, with a stream if it is found.</returns>
+    /// <summary>
+    /// Opens a key's value as a stream, without waiting. The value is pinned if possible, but can be unpinned later to
+    /// make space for other readers.
+    /// </summary>
+    /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
     public EntryLook Open(in CacheKey key)
     {
         if (TryOpen(key, out EntryLook look))
         {
             if (look.Stream is not LentStream stream) return look;
-            stream.Closed = Forget;   // not closed yet: no other thread has it
+            // No other thread has the stream yet, so it cannot be closed before this callback is set.
+            stream.Closed = Forget;
             lock (_lock) stream.Place = _pinned.AddLast(stream);
             return look;
         }
@@ -34,8 +41,11 @@ internal sealed class LongReads(EntryReader reader, TimeProvider time)
             : look;
     }
 
-    /// <summary>Opens an entry that is about to be replaced: it stays pinned until it was read.</summary>
-    /// <returns>False: too much is pinned for others of this kind.</returns>
+    /// <summary>
+    /// Opens a key's value as a stream that stays pinned until it is disposed, so that the value remains readable after
+    /// the entry is replaced.
+    /// </summary>
+    /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
     public bool TryOpen(in CacheKey key, out EntryLook look)
     {
         EntryPin? pin;
@@ -46,25 +56,30 @@ internal sealed class LongReads(EntryReader reader, TimeProvider time)
         }
 
         if (pin is not null) look = look with { Stream = StreamOf(key, pin, start) };
-        else Queue.End();   // what does not count was lent for a moment
+        else Queue.End(); // An invalid or stale entry may have been pinned briefly, so wake any waiter.
         return true;
     }
 
-    /// <summary>Lends an entry as it is stored, whatever callers may see of it; waits while too much is lent.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="patience">How long the caller can wait.</param>
+    /// <summary>
+    /// Pins a key's stored entry, even if it is invalidated or stale, and waits while the limit on pinned memory is
+    /// reached.
+    /// </summary>
+    /// <param name="key">The key of the entry to pin.</param>
+    /// <param name="patience">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>Null: there was no room in time.</returns>
+    /// <returns>The pinned entry, or null if the wait timed out.</returns>
     public async ValueTask<LentEntry?> LendAsync(
         CacheKey key, TimeSpan patience, CancellationToken cancellationToken)
     {
-        return TryLend(key, out LentEntry? entry)
-            || await Queue.WaitAsync(() => TryLend(key, out entry), patience, cancellationToken)
-                ? entry
-                : null;
+        if (TryLend(key, out LentEntry? entry)) return entry;
+
+        bool isPinned = await Queue.WaitAsync(() => TryLend(key, out entry), patience, cancellationToken);
+        return isPinned ? entry : null;
     }
 
-    /// <summary>Lends the bytes of an entry for a moment, as they are stored; never waits.</summary>
+    /// <summary>
+    /// Pins an entry's raw bytes for a short operation, unpinning the oldest streams if necessary. Never waits.
+    /// </summary>
     /// <inheritdoc cref="EntryReader.TryPinStored"/>
     public bool TryPin(in CacheKey key, out EntryPin? pin, out byte[] prefix)
     {
@@ -76,7 +91,7 @@ internal sealed class LongReads(EntryReader reader, TimeProvider time)
         return true;
     }
 
-    /// <summary>Ends <see cref="TryPin"/>.</summary>
+    /// <summary>Releases a pin that <see cref="TryPin"/> returned, and wakes the next waiter.</summary>
     public void Release(EntryPin pin)
     {
         pin.Dispose();

@@ -2,30 +2,39 @@ using Pinyon.Store;
 
 namespace Pinyon.Entries.Loans;
 
-/// <summary>The long values of a group: read and written in pieces, and changed without leaving the store.</summary>
+/// <summary>
+/// Combines the reader and the writer of a group's large values, and modifies large values without copying them out of
+/// the store.
+/// </summary>
 internal sealed class LongValues
 {
-    /// <param name="reads">Lends them.</param>
-    /// <param name="writes">Receives them.</param>
+    /// <summary>Links the wait queues of the reader and the writer, which share one memory limit.</summary>
+    /// <param name="reads">Pins and streams large values.</param>
+    /// <param name="writes">Receives large values into the store.</param>
     public LongValues(LongReads reads, LongWrites writes)
     {
-        (Reads, Writes) = (reads, writes);
-        (reads.Queue.Other, writes.Queue.Other) = (writes.Queue, reads.Queue);
+        Reads = reads;
+        Writes = writes;
+        reads.Queue.Other = writes.Queue;
+        writes.Queue.Other = reads.Queue;
     }
 
     public LongReads Reads { get; }
 
     public LongWrites Writes { get; }
 
-    /// <summary>Drafts a value that has other bytes at one place; what stays is copied within the store.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="version">The version of the value that is changed; 0 = there is none.</param>
-    /// <param name="prefix">What stands in front of the new value; empty if nothing does.</param>
-    /// <param name="offset">Where the bytes go. Zeros fill what is missing before them.</param>
-    /// <param name="bytes">The bytes.</param>
+    /// <summary>
+    /// Builds an uncommitted copy of a value with <paramref name="bytes"/> written at <paramref name="offset"/>. The
+    /// unchanged parts are copied within the store.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="version">The version of the value to modify, or 0 if the key has no entry.</param>
+    /// <param name="prefix">The encoded entry prefix of the new value, or an empty span.</param>
+    /// <param name="offset">The position at which to write. A gap after the old value is filled with zeros.</param>
+    /// <param name="bytes">The bytes to write.</param>
     /// <returns>
-    /// To be given back to <see cref="Writes"/>. Null: the store has no room for both values, or its entry has another
-    /// version by now.
+    /// The uncommitted entry, which the caller must release through <see cref="Writes"/>. Null if the store has no
+    /// space for both values, or if the entry's version has changed.
     /// </returns>
     public EntryDraft? TryChange(
         in CacheKey key, ulong version, ReadOnlySpan<byte> prefix, long offset, ReadOnlySpan<byte> bytes)

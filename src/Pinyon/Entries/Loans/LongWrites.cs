@@ -3,13 +3,18 @@ using Pinyon.Versions;
 
 namespace Pinyon.Entries.Loans;
 
-/// <summary>Receives long values in pieces, where they will stay.</summary>
+/// <summary>
+/// Receives large values from streams directly into uncommitted entries in the store, without an intermediate buffer.
+/// </summary>
 internal sealed class LongWrites(EntryStore store, MonotonicTime clock, TimeProvider time)
 {
-    // Only so much is received at once. A value that comes slowly keeps its room as long as no other one waits for it;
-    // then the first that is behind SlowestRate is given up.
+    // The store limits the memory for values that are being received. A slow transfer may continue while no other
+    // transfer is waiting. Otherwise, the oldest transfer that is slower than MinBytesPerSecond is aborted.
 
-    /// <summary>The least bytes in a second, after <see cref="Grace"/>, while others wait.</summary>
+    /// <summary>
+    /// The minimum transfer rate in bytes per second. It is enforced after <see cref="Grace"/>, and only while other
+    /// transfers are waiting.
+    /// </summary>
     private const long SlowestRate = 1 << 20;
 
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
@@ -17,17 +22,19 @@ internal sealed class LongWrites(EntryStore store, MonotonicTime clock, TimeProv
     private readonly Lock _lock = new();
     private readonly List<Incoming> _incoming = [];
 
-    /// <summary>Those that wait until something can be received.</summary>
+    /// <summary>The queue of callers that are waiting for store memory to receive a value.</summary>
     public LoanQueue Queue { get; } = new(time);
 
-    /// <summary>Receives a value; waits while too many bytes are being received.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="prefix">What stands in front of the value; empty if nothing does.</param>
-    /// <param name="value">The value, read to its end.</param>
-    /// <param name="patience">How long the caller can wait for its turn.</param>
-    /// <param name="cancellationToken">Cancels the wait, and the receiving.</param>
-    /// <returns>The draft, to be written or disposed; or why there is none.</returns>
-    /// <exception cref="IOException">The value did not come whole.</exception>
+    /// <summary>
+    /// Reads a streamed value into an uncommitted entry, waiting first if too many bytes are already being received.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="prefix">The encoded entry prefix to store in front of the value, or empty.</param>
+    /// <param name="value">The stream, which is read to its end.</param>
+    /// <param name="patience">The maximum time to wait for store memory.</param>
+    /// <param name="cancellationToken">Cancels the wait and the transfer.</param>
+    /// <returns>The uncommitted entry, which the caller must release; or null and the reason for the failure.</returns>
+    /// <exception cref="IOException">The value was not received completely.</exception>
     public async ValueTask<(EntryDraft? Draft, DraftStatus Status)> ReceiveAsync(
         CacheKey key,
         ReadOnlyMemory<byte> prefix,
@@ -77,14 +84,19 @@ internal sealed class LongWrites(EntryStore store, MonotonicTime clock, TimeProv
         }
     }
 
-    /// <summary>Begins a value if there is room for it now; it ends with <see cref="End"/>.</summary>
+    /// <summary>
+    /// Reserves an uncommitted entry of <paramref name="length"/> bytes without waiting, or returns null if there is no
+    /// space. Release the entry with <see cref="End"/>.
+    /// </summary>
     public EntryDraft? TryBegin(in CacheKey key, long length)
     {
         store.Draft(key.Entry, length, clock.Now, out EntryDraft? draft);
         return draft;
     }
 
-    /// <summary>A draft was written, or is not wanted.</summary>
+    /// <summary>
+    /// Releases an uncommitted entry after it has been committed or abandoned, and wakes the next waiter.
+    /// </summary>
     public void End(EntryDraft draft)
     {
         draft.Dispose();
@@ -100,7 +112,9 @@ internal sealed class LongWrites(EntryStore store, MonotonicTime clock, TimeProv
         }
     }
 
-    /// <summary>A value that is being received.</summary>
+    /// <summary>
+    /// Tracks one value that is being received, so that the transfer can be aborted if it is too slow.
+    /// </summary>
     private sealed class Incoming(EntryDraft draft, long since, CancellationToken caller) : IDisposable
     {
         private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(caller);
@@ -123,14 +137,15 @@ internal sealed class LongWrites(EntryStore store, MonotonicTime clock, TimeProv
 
         private async Task CancelAsync()
         {
-            await Task.Yield();   // what ends with it must not delay the one that waits
+            // Cancel asynchronously, so that the aborted transfer's continuations do not delay the waiting caller.
+            await Task.Yield();
             try
             {
                 _end.Cancel();
             }
             catch (ObjectDisposedException)
             {
-                // It has come whole in the meantime.
+                // The transfer completed in the meantime, so there is nothing to cancel.
             }
         }
     }
