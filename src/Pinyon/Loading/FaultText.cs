@@ -1,10 +1,10 @@
 namespace Pinyon.Loading;
 
-/// <summary>What callers learn of an exception of the user's code.</summary>
+/// <summary>Safely extracts the message from an exception that user code has thrown.</summary>
 internal static class FaultText
 {
-    /// <summary>Its message, or the name of its type if it has none. Never throws.</summary>
-    /// <remarks><see cref="Exception.Message"/> is virtual: it may be null, and it may throw.</remarks>
+    /// <summary>Returns the exception's message, or the name of its type if it has no message. Never throws.</summary>
+    /// <remarks><see cref="Exception.Message"/> is virtual, so an override can return null or throw.</remarks>
     public static string Of(Exception fault)
     {
         try
@@ -13,7 +13,7 @@ internal static class FaultText
         }
         catch (Exception)
         {
-            // The name of the type has to do.
+            // The message getter threw, so fall back to the name of the exception's type.
         }
 
         return fault.GetType().Name;

@@ -1,12 +1,16 @@
 namespace Pinyon.Loading;
 
-/// <summary>One shared load of a key in progress, and all callers that wait for it.</summary>
-/// <param name="key">The key.</param>
-/// <param name="version">Taken when it started: every write of the key since then is above it (R3).</param>
+/// <summary>
+/// A load of one key that is in progress and is shared by all callers that request the key (single flight).
+/// </summary>
+/// <param name="key">The key that is being loaded.</param>
+/// <param name="version">
+/// The version for the loaded entry. It is issued when the load starts, so every later write has a higher version.
+/// </param>
 internal sealed class Flight(CacheKey key, ulong version)
 {
-    // Waiters continue on the thread that lands the flight. Those that wait for other members send its reply there.
-    // Callers of this node, who may do anything, leave it first (GroupCaller).
+    // Continuations run synchronously on the thread that completes the load, so that replies to other members are sent
+    // without a thread switch. Local callers may block, so LocalAnswers moves them to another thread first.
     private readonly TaskCompletionSource<LoadOutcome> _outcome = new();
 
     private LoaderCall? _call;
@@ -17,21 +21,29 @@ internal sealed class Flight(CacheKey key, ulong version)
 
     public bool HasLanded => _outcome.Task.IsCompleted;
 
-    /// <summary>The call of the loader that the flight is part of; null for a moment after its start.</summary>
+    /// <summary>
+    /// The loader invocation that loads this key, possibly with other keys. It is null briefly after the flight starts.
+    /// </summary>
     public LoaderCall? Call
     {
         get => Volatile.Read(ref _call);
         set => Volatile.Write(ref _call, value);
     }
 
-    /// <summary>How many callers wait for it. Guarded by the key's stripe.</summary>
+    /// <summary>
+    /// The number of callers that are waiting for this load. Guarded by the lock of the key's stripe.
+    /// </summary>
     public int Waiters { get; set; } = 1;
 
-    /// <summary>The key was written, its slot moved, or all waiters left: nothing is kept. Guarded by the key's stripe.
+    /// <summary>
+    /// Whether the result of this load must not be stored, because the key was written, its slot moved, or all callers
+    /// stopped waiting. Guarded by the lock of the key's stripe.
     /// </summary>
     public bool IsDetached { get; set; }
 
-    /// <summary>What it brought is in force for later callers. Set before it lands.</summary>
+    /// <summary>
+    /// Whether the load succeeded and its result replaced the key's previous entry. Set before the flight completes.
+    /// </summary>
     public bool IsKept { get; set; }
 
     public Task<LoadOutcome> WhenLanded => _outcome.Task;

@@ -1,6 +1,8 @@
 namespace Pinyon.Loading;
 
-/// <summary>The flights of the keys that share one lock.</summary>
+/// <summary>
+/// One stripe of a <see cref="FlightTable"/>: a lock, and the loads in progress for the keys that hash to it.
+/// </summary>
 internal sealed class FlightStripe
 {
     private readonly Dictionary<CacheKey, Flight> _flights = [];
@@ -11,7 +13,10 @@ internal sealed class FlightStripe
 
     public Flight StartLocked(in CacheKey key, ulong version) => _flights[key] = new Flight(key, version);
 
-    /// <summary>The key was written: later callers do not join the flight, and nothing of it is kept.</summary>
+    /// <summary>
+    /// Detaches the key's load in progress, if any, so that later callers start a new load and the old result is not
+    /// stored. The caller must hold the stripe's lock.
+    /// </summary>
     public void DetachLocked(in CacheKey key)
     {
         if (_flights.Remove(key, out Flight? flight))
@@ -33,7 +38,10 @@ internal sealed class FlightStripe
         }
     }
 
-    /// <summary>Takes out this flight, but not one that was started after it was detached.</summary>
+    /// <summary>
+    /// Removes <paramref name="flight"/> from the stripe, unless a newer flight for the same key has replaced it. The
+    /// caller must hold the stripe's lock.
+    /// </summary>
     public void RemoveLocked(Flight flight)
     {
         if (_flights.TryGetValue(flight.Key, out Flight? present) && present == flight)

@@ -1,9 +1,10 @@
 namespace Pinyon.Loading;
 
-/// <summary>The flights of a group, at most one for each key, in stripes of one lock each.</summary>
+/// <summary>The single-flight table of a group: at most one load in progress per key, with striped locks.</summary>
 /// <remarks>
-/// Under a key's lock happen: looking once more and joining or starting a flight; a write and the detaching of the
-/// flight; keeping what a flight brought and its end. So none of the three sees another half done (R3).
+/// Three operations run under a key's stripe lock, and are therefore atomic with respect to each other: rechecking the
+/// store and then joining or starting a load; applying a write and detaching the load; and storing a load's result and
+/// removing the load.
 /// </remarks>
 internal sealed class FlightTable
 {
@@ -13,11 +14,15 @@ internal sealed class FlightTable
 
     public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (Count - 1)];
 
-    /// <summary>Many keys were written at once.</summary>
+    /// <summary>
+    /// Detaches all loads in progress after a clear or a tag removal, so that their results are not stored.
+    /// </summary>
     public void DetachAll() => DetachWhere(static _ => true);
 
-    /// <summary>These keys were written, or are not this node's to load any more.</summary>
-    /// <param name="isMeant">Which keys; called under a lock, so it must be quick and call nothing here.</param>
+    /// <summary>Detaches the loads in progress for the matching keys, so that their results are not stored.</summary>
+    /// <param name="isMeant">
+    /// Selects the keys. It runs under a stripe lock, so it must be fast and must not call into this table.
+    /// </param>
     public void DetachWhere(Predicate<CacheKey> isMeant)
     {
         foreach (FlightStripe stripe in _stripes)

@@ -1,22 +1,26 @@
 namespace Pinyon.Loading;
 
-/// <summary>The user's functions, called so that nothing they do comes out as anything but a result.</summary>
+/// <summary>
+/// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
+/// failed <see cref="LoadResult"/> values.
+/// </summary>
 internal sealed class GroupLoader(GroupOptions options)
 {
     private readonly LoadContext _first = new(options.Name, isRefresh: false);
     private readonly LoadContext _refresh = new(options.Name, isRefresh: true);
 
-    /// <summary>Where all that the loader does runs.</summary>
+    /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
     public TaskScheduler Threads { get; } = options.LoadScheduler ?? new LoadThreads(options.MaxConcurrentLoads);
 
-    /// <summary>Whether one call can load many keys.</summary>
+    /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
     public bool TakesMany => options.BatchLoader is not null;
 
     public TimeSpan Timeout => options.LoadTimeout;
 
-    /// <summary>Calls the loader on the group's threads. Never throws.</summary>
+    /// <summary>Starts the loader for the given flights on a loader thread. Never throws.</summary>
     /// <returns>
-    /// Completes when the loader has given its thread back, with a task of a result for each flight, in their order.
+    /// An outer task that completes when the loader has released its thread. The inner task provides one result per
+    /// flight, in the same order.
     /// </returns>
     public Task<Task<LoadResult[]>> BeginAsync(
         IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
@@ -36,7 +40,10 @@ internal sealed class GroupLoader(GroupOptions options)
         }
     }
 
-    /// <summary>Cancels a call without waiting for what that sets off: callbacks may throw or block.</summary>
+    /// <summary>
+    /// Cancels a loader invocation on a loader thread without waiting, because the user's cancellation callbacks can
+    /// throw or block.
+    /// </summary>
     public void Cancel(CancellationTokenSource call) => _ = Task.Factory.StartNew(
         () =>
         {
@@ -46,7 +53,8 @@ internal sealed class GroupLoader(GroupOptions options)
             }
             catch (Exception)
             {
-                // It is the loader's own, and no caller waits for it any more.
+                // Ignore exceptions from the loader's cancellation callbacks, because no caller is waiting for this
+                // load any more.
             }
         },
         CancellationToken.None,
@@ -58,19 +66,21 @@ internal sealed class GroupLoader(GroupOptions options)
     {
         try
         {
-            cancellationToken.ThrowIfCancellationRequested();   // while it waited for a thread
+            // The load may have been cancelled while it was waiting for a thread.
+            cancellationToken.ThrowIfCancellationRequested();
             if (options.Loader is { } loader && (flights.Count == 1 || !TakesMany))
             {
                 return [Checked(await loader(flights[0].Key, context, cancellationToken))];
             }
 
-            // Read once, by what it enumerates: the list is the user's, and its count may be another.
+            // Call the batch loader, and enumerate its result list only once. The list is user code, so its Count can
+            // differ from the number of items that it yields.
             CacheKey[] keys = [.. flights.Select(flight => flight.Key)];
             IReadOnlyList<LoadResult>? brought = await options.BatchLoader!(keys, context, cancellationToken);
             LoadResult[] results = [.. (brought ?? []).Take(keys.Length + 1).Select(Checked)];
             return results.Length == keys.Length && brought!.Count == keys.Length
                 ? results
-                : Fail(flights, $"The loader brought {brought?.Count ?? 0} results for {keys.Length} keys.");
+                : Fail(flights, $"The loader returned {brought?.Count ?? 0} results for {keys.Length} keys.");
         }
         catch (Exception fault)
         {
@@ -78,15 +88,16 @@ internal sealed class GroupLoader(GroupOptions options)
         }
     }
 
-    // The list of tags is the user's, who may change it as soon as this returns: what is judged is what is kept.
+    // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the
+    // user cannot modify it after validation.
     private static LoadResult Checked(LoadResult? result)
     {
-        if (result is null) return LoadResult.Failed("The loader brought no result.");
+        if (result is null) return LoadResult.Failed("The loader returned null.");
         if (result.Tags is { } tags) result = result with { Tags = [.. tags] };
-        return LoadResultRules.FaultOf(result) is { } fault ? LoadResult.Failed(fault) : result;
+        return LoadResultRules.FaultOf(result) is { } error ? LoadResult.Failed(error) : result;
     }
 
-    /// <summary>The same failure for each flight.</summary>
+    /// <summary>Returns one failed result with <paramref name="message"/> for each flight.</summary>
     public static LoadResult[] Fail(IReadOnlyList<Flight> flights, string message)
     {
         var failed = LoadResult.Failed(message);

@@ -1,11 +1,14 @@
 namespace Pinyon.Loading;
 
-/// <summary>Learns what flights brought. Called by the thread that ends the load; must not block or throw.</summary>
+/// <summary>
+/// Receives notifications about completed loads. The methods run on the thread that completes the load, and must not
+/// block or throw.
+/// </summary>
 internal interface IFlightObserver
 {
-    /// <summary>What the flight brought is in force, and its waiters get it next.</summary>
+    /// <summary>Called after a load's result has been stored, and before the waiting callers receive it.</summary>
     void Landed(Flight flight);
 
-    /// <summary>All flights of one call of the loader have landed.</summary>
+    /// <summary>Called after all flights of one loader invocation have completed.</summary>
     void Ended(IReadOnlyList<Flight> flights);
 }

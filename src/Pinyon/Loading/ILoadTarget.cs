@@ -1,25 +1,41 @@
 namespace Pinyon.Loading;
 
-/// <summary>Where loads put what they bring. All but <see cref="LookOld"/> are called under the key's lock.</summary>
+/// <summary>
+/// The storage that read-through loading checks and fills. All methods except <see cref="LookOld"/> are called under
+/// the key's stripe lock.
+/// </summary>
 internal interface ILoadTarget
 {
-    /// <summary>A version above all that were issued before.</summary>
+    /// <summary>Returns a new version that is higher than all versions issued so far.</summary>
     ulong NextVersion();
 
-    /// <summary>What is known of a key without loading it; null if nothing is.</summary>
+    /// <summary>
+    /// Returns the cached value or cached "not found" result for <paramref name="key"/>, or null if the key must be
+    /// loaded.
+    /// </summary>
     LoadOutcome? Look(in CacheKey key);
 
-    /// <summary>An entry whose time is over, if the group allows it to serve when it cannot be loaded.</summary>
+    /// <summary>
+    /// Returns the value to serve when a load fails or times out, including an expired value within its stale-if-error
+    /// period. Returns null if there is none.
+    /// </summary>
     LoadOutcome? LookOld(in CacheKey key);
 
-    /// <summary>Whether there is an entry that still serves, but is old enough to be loaded anew.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="key"/> has a valid entry that is old enough for a background refresh.
+    /// </summary>
     bool IsRefreshDue(in CacheKey key);
 
-    /// <summary>Takes what a load brought; after a failure, the old entry serves as long as the group allows.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="version">The version that the load took when it started.</param>
-    /// <param name="result">What it brought.</param>
-    /// <param name="keep">False if the key was written since.</param>
-    /// <returns>What waiting callers get.</returns>
+    /// <summary>
+    /// Stores the result of a load. If the load failed, falls back to the old entry where the group allows
+    /// stale-if-error.
+    /// </summary>
+    /// <param name="key">The key that was loaded.</param>
+    /// <param name="version">The version that was issued when the load started.</param>
+    /// <param name="result">The loader's result.</param>
+    /// <param name="keep">
+    /// False if the load was detached, for example by a write, so that the result must not be stored.
+    /// </param>
+    /// <returns>The outcome for the waiting callers.</returns>
     LoadOutcome Take(in CacheKey key, ulong version, LoadResult result, bool keep);
 }

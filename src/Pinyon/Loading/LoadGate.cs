@@ -1,13 +1,16 @@
 namespace Pinyon.Loading;
 
-/// <summary>Lets so many loads run at a time; the others wait in the order in which they came.</summary>
+/// <summary>Limits the number of concurrent loader invocations. Further invocations wait in a FIFO queue.</summary>
 internal sealed class LoadGate(int limit)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<Action> _line = [];
     private int _inside;
 
-    /// <summary>Gets in line. The place's action is called when it is its turn, which may be now.</summary>
+    /// <summary>
+    /// Requests a permit, and invokes the callback in <paramref name="place"/> once the permit is granted. That happens
+    /// synchronously if a permit is free.
+    /// </summary>
     public void Enter(LinkedListNode<Action> place)
     {
         lock (_lock)
@@ -24,8 +27,8 @@ internal sealed class LoadGate(int limit)
         place.Value();
     }
 
-    /// <summary>Gives a place in line up.</summary>
-    /// <returns>False: it had its turn.</returns>
+    /// <summary>Removes a waiter from the queue.</summary>
+    /// <returns>False if the waiter has already been granted a permit.</returns>
     public bool TryLeaveLine(LinkedListNode<Action> place)
     {
         lock (_lock)
@@ -36,7 +39,9 @@ internal sealed class LoadGate(int limit)
         }
     }
 
-    /// <summary>Lets the next one in; to be called once by each that had its turn.</summary>
+    /// <summary>
+    /// Releases a permit and passes it to the next waiter, if any. Call it exactly once per granted permit.
+    /// </summary>
     public void Leave()
     {
         LinkedListNode<Action>? next;

@@ -2,12 +2,12 @@ using System.Text;
 
 namespace Pinyon.Loading;
 
-/// <summary>What every caller that waits for a load gets.</summary>
-/// <param name="Kind">How it ended.</param>
-/// <param name="Value">The value that was found; the message of a failure in UTF-8.</param>
-/// <param name="Flags">The loader's word.</param>
-/// <param name="Version">The entry's version.</param>
-/// <param name="TimeToLive">Milliseconds that remain to it; 0 = it does not expire.</param>
+/// <summary>The outcome of a load, which is shared by all callers that waited for it.</summary>
+/// <param name="Kind">The status with which the load completed.</param>
+/// <param name="Value">The loaded value or, if the load failed, the error message in UTF-8.</param>
+/// <param name="Flags">The application-defined flags that the loader returned.</param>
+/// <param name="Version">The version of the loaded entry.</param>
+/// <param name="TimeToLive">The remaining time to live in milliseconds, or 0 if the entry does not expire.</param>
 internal sealed record LoadOutcome(
     LoadKind Kind,
     ReadOnlyMemory<byte> Value = default,
@@ -15,7 +15,10 @@ internal sealed record LoadOutcome(
     ulong Version = 0,
     long TimeToLive = 0)
 {
-    /// <summary>A loader's message may be a whole page of a server; callers get its beginning.</summary>
+    /// <summary>
+    /// The maximum length of a loader's error message, in characters. Longer messages, such as a server's whole error
+    /// page, are truncated.
+    /// </summary>
     private const int MaxMessage = 1000;
 
     public static LoadOutcome NotFound { get; } = new(LoadKind.NotFound);
@@ -24,7 +27,8 @@ internal sealed record LoadOutcome(
 
     public static LoadOutcome Busy { get; } = new(LoadKind.Busy);
 
-    // A message is for people: what cannot be encoded is replaced. The cut does not split a character.
+    // Creates a failed outcome. The message is truncated without splitting a surrogate pair, and invalid characters are
+    // replaced when it is encoded as UTF-8.
     public static LoadOutcome Failed(string message)
     {
         int length = Math.Min(message.Length, MaxMessage);

@@ -2,18 +2,22 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Loading;
 
-/// <summary>The tickets granted for one key. The caller holds the lock and passes the time.</summary>
-/// <param name="longest">Milliseconds after which a caller has overstayed.</param>
+/// <summary>
+/// The load lease of one key: the lease tokens that have been granted to callers, and their expiration times. Callers
+/// must hold <see cref="Gate"/>, and pass in the current time.
+/// </summary>
+/// <param name="longest">The load timeout in milliseconds, after which a second caller may be granted a token.</param>
 internal sealed class LoadRight(long longest)
 {
-    // A ticket is the version that the entry will have (R3). The next claim gets one when the last one has ended:
+    // A lease token is the version that the loaded entry will have. The next caller gets a token when the previous
+    // token is in one of these states:
     //
-    //   released      its caller's factory has failed, or was cancelled
-    //   silent        not extended for two seconds: its caller has died, or never got the grant
-    //   overstayed    extended, but for too long. It stays, since a slow load may still be the first to deliver. With
-    //                 two of these there is no third: an origin that slow must not get more.
+    //   released    The holder's factory failed or was cancelled.
+    //   expired     The token was not renewed for two seconds, because the holder died or never received it.
+    //   timed out   The token is still being renewed, but the load timeout has passed. It stays valid, because the
+    //               slow load may still finish first. At most two tokens are valid at once, to protect a slow origin.
 
-    /// <summary>Milliseconds that a ticket lasts without a sign of its caller.</summary>
+    /// <summary>The time after which a lease token expires unless its holder renews it, in milliseconds.</summary>
     public const long SilentAfter = 2000;
 
     private const int MostLoads = 2;
@@ -22,17 +26,23 @@ internal sealed class LoadRight(long longest)
 
     public Lock Gate { get; } = new();
 
-    /// <summary>Completes when waiting claims should look again, with the flags of a release. They continue on
-    /// the thread that completes it.</summary>
+    /// <summary>
+    /// Completes with the release flags when the lease is released or revoked, so that waiting callers try again. Their
+    /// continuations run on the completing thread.
+    /// </summary>
     public TaskCompletionSource<RightMarks> Changed { get; set; } = new();
 
-    /// <summary>It is out of its table, and its tickets are void.</summary>
+    /// <summary>
+    /// Whether the lease has been revoked and removed from its table, which invalidates all its tokens.
+    /// </summary>
     public bool IsEnded { get; set; }
 
-    /// <summary>When the last of its callers falls silent, or fell; 0 if it has none.</summary>
+    /// <summary>
+    /// The latest expiration time among the lease's tokens, which may be in the past, or 0 if the lease has no tokens.
+    /// </summary>
     public long SilentAt => _tickets.Select(static ticket => ticket.SilentAt).DefaultIfEmpty().Max();
 
-    /// <summary>When another ticket can be granted at the earliest.</summary>
+    /// <summary>Removes expired tokens, and returns the earliest time at which another token can be granted.</summary>
     public long FreeAt(long now)
     {
         _tickets.RemoveAll(ticket => ticket.SilentAt <= now);
@@ -48,8 +58,8 @@ internal sealed class LoadRight(long longest)
 
     public bool Has(ulong version) => !IsEnded && _tickets.Exists(ticket => ticket.Version == version);
 
-    /// <summary>Notes a sign of life for a ticket that it has.</summary>
-    /// <returns>Whether the ticket is within its time.</returns>
+    /// <summary>Renews the lease token <paramref name="version"/>, which must belong to this lease.</summary>
+    /// <returns>True if the load is still within the load timeout.</returns>
     public bool Extend(ulong version, long now)
     {
         int place = _tickets.FindIndex(ticket => ticket.Version == version);

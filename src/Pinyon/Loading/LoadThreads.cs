@@ -2,38 +2,51 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.Loading;
 
-/// <summary>The threads on which a group's loader runs, so that one that blocks delays nothing but loads.</summary>
+/// <summary>
+/// A task scheduler that runs a group's loader on dedicated threads, so that a blocking loader delays only other loads.
+/// </summary>
 /// <remarks>
-/// Loaders may block: a synchronous database driver, a slow disk. A few dozen of them on the thread pool would delay
-/// requests, lanes and timers for many seconds.
+/// Loaders may block, for example in a synchronous database driver or on a slow disk. A few dozen blocked loaders on
+/// the thread pool would delay requests, peer connections and timers for many seconds.
 /// </remarks>
-/// <param name="places">How many calls of the loader run at a time.</param>
+/// <param name="places">The maximum number of concurrent loader invocations.</param>
 internal sealed class LoadThreads(int places) : TaskScheduler
 {
-    // Two kinds of tasks come here:
+    // The scheduler receives two kinds of tasks:
     //
-    //   the begin of a call (LongRunning)     waits until a thread is free. The call keeps its place in the LoadGate
-    //                                         until the begin has returned, so there are never more than places.
-    //   what follows an await, cancellation   may block too, but a thread may be waiting for just this, as in
-    //                                         LoadAsync().Result: if all are busy, it runs on the thread pool.
+    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadGate permit until its start
+    //                                 has returned, so their number is bounded by the concurrency limit.
+    //   continuations, cancellations  may block too, but a blocked thread may be waiting for exactly this task, as in
+    //                                 LoadAsync().Result. If all threads are busy, they run on the thread pool.
     //
-    // One thread is called at a time: it takes a task and calls the next if there is more. So for loaders that block
-    // there is a thread each within microseconds.
+    // Only one thread is woken at a time. It takes a task, and wakes the next thread if more tasks are queued. Blocking
+    // loaders therefore each get a thread within microseconds.
     //
-    // Waking a thread costs several times what a loader does that answers at once. So while loaders are quick, the
-    // thread that took the last task takes the next one too, and polls for a while before it sleeps. Another is called
-    // if that one has not come back after a millisecond: by what is queued then, or by a timer.
+    // Waking a thread costs several times as much as a loader that returns immediately. While tasks are quick, the
+    // thread that took the last task therefore takes the next one too, and spins briefly before it sleeps. If that
+    // thread has not returned after a millisecond, the next enqueue or a timer wakes another thread.
 
-    /// <summary>A task that ends sooner is quick; about the cost of sleeping and waking.</summary>
+    /// <summary>
+    /// The duration below which a task counts as quick: 50 µs in timestamp ticks, about the cost of sleeping and waking
+    /// a thread.
+    /// </summary>
     private static readonly long QuickTime = TimeProvider.System.TimestampFrequency / 20_000;
 
-    /// <summary>After a wait shorter than this, which includes waking, the thread polls the next time.</summary>
+    /// <summary>
+    /// If a thread is woken within this time (200 µs in timestamp ticks), it spins for work before it sleeps the next
+    /// time.
+    /// </summary>
     private static readonly long ShortWait = TimeProvider.System.TimestampFrequency / 5_000;
 
-    /// <summary>How long a quick task may take before another thread is called.</summary>
+    /// <summary>
+    /// The time (1 ms in timestamp ticks) that a task expected to be quick may run before another thread is woken for
+    /// the queued tasks.
+    /// </summary>
     private static readonly long LongestTask = TimeProvider.System.TimestampFrequency / 1_000;
 
-    /// <summary>After so many quick tasks in a row, the next ones are taken for quick.</summary>
+    /// <summary>
+    /// The number of consecutive quick tasks after which the following tasks are expected to be quick too.
+    /// </summary>
     private const int ManyQuick = 16;
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(5);
@@ -42,9 +55,10 @@ internal sealed class LoadThreads(int places) : TaskScheduler
 
     private readonly object _lock = new();
     private readonly Queue<Task> _tasks = [];
-    private readonly int _most = 2 * places;   // a load, and its cancellation or continuation
+    // Allow two threads per load: one for the loader, and one for its cancellation or continuation.
+    private readonly int _most = 2 * places;
     private ITimer? _check;
-    private Thread? _taker;   // took the last task, and will come back for the next
+    private Thread? _taker; // The thread that dequeued the most recent task and is expected to return for the next one.
     private long _takenAt;
     private int _threads;
     private int _idle;
@@ -69,7 +83,7 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         if (isNew) StartThread();
     }
 
-    // A task that is run by the thread that waits for it, or by one that completed something, could block any thread.
+    // Never run a task inline, because loader code could block the thread that waits for the task or triggers it.
     protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
 
     protected override IEnumerable<Task> GetScheduledTasks()
@@ -77,7 +91,8 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         lock (_lock) return [.. _tasks];
     }
 
-    /// <returns>Whether a thread has to be started.</returns>
+    /// <summary>Wakes an idle thread if the queued tasks need one. The caller must hold the lock.</summary>
+    /// <returns>True if no thread is idle and the caller must start a new thread.</returns>
     private bool CallThreadLocked()
     {
         if (_isCalled || _tasks.Count == 0 || (_idle == 0 && _threads == _most)) return false;
@@ -132,14 +147,15 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         }
     }
 
-    // The process may have no more threads. Its pool has some.
+    // Handles a failure to start a thread by moving the queued tasks to the thread pool.
     private void GoWithoutThread()
     {
         lock (_lock)
         {
             _threads--;
             _isCalled = false;
-            while (_tasks.TryDequeue(out Task? task)) RunOnPool(task);   // there may be no other thread either
+            // Move every queued task, because there may be no other dedicated thread to run them.
+            while (_tasks.TryDequeue(out Task? task)) RunOnPool(task);
         }
     }
 
@@ -169,7 +185,8 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         long began = TimeProvider.System.GetTimestamp();
         TryExecuteTask(task);
         bool isQuick = TimeProvider.System.GetTimestamp() - began < QuickTime;
-        _quick = isQuick ? Math.Min(_quick + 1, ManyQuick) : 0;   // not exact: threads may overwrite each other's
+        // This update is not synchronized. Lost updates are harmless, because the count is only a heuristic.
+        _quick = isQuick ? Math.Min(_quick + 1, ManyQuick) : 0;
     }
 
     private bool TryTake([NotNullWhen(true)] out Task? task)
@@ -188,7 +205,10 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         return true;
     }
 
-    /// <summary>Looks for a task without sleeping; only the thread that others leave the next task to.</summary>
+    /// <summary>
+    /// Spins briefly until a task is queued, and returns whether one was. Only the thread that took the last task
+    /// spins, and only while tasks are quick.
+    /// </summary>
     private bool Poll()
     {
         long since = TimeProvider.System.GetTimestamp();
@@ -202,7 +222,8 @@ internal sealed class LoadThreads(int places) : TaskScheduler
         return false;
     }
 
-    /// <returns>False: there was nothing to do for long, and the thread ends.</returns>
+    /// <summary>Blocks the current thread until it is woken or the idle timeout expires.</summary>
+    /// <returns>False if the thread was idle for too long and must exit.</returns>
     private bool Wait()
     {
         lock (_lock)

@@ -1,17 +1,21 @@
 namespace Pinyon.Loading;
 
-/// <summary>One call of a group's loader, for one flight or for a batch of them.</summary>
+/// <summary>
+/// One invocation of a group's loader, for a single key or a batch. Manages the invocation's concurrency permit,
+/// timeout and cancellation.
+/// </summary>
 internal sealed class LoaderCall
 {
-    // The loader is a guest: it may hang, ignore its cancellation, or register callbacks there that throw or block. So
-    // the call ends with what comes first: results, the time limit, or that the last waiter leaves. It cancels without
-    // waiting for what that sets off, and keeps its place as long as the loader blocks a thread.
+    // The loader is untrusted: it can hang, ignore cancellation, or register cancellation callbacks that throw or
+    // block. The invocation therefore completes at the first of three events: the loader returns results, the load
+    // timeout expires, or the last caller stops waiting. Cancellation does not wait for callbacks, and the permit is
+    // held for as long as the loader blocks a thread.
     //
-    //   in line ──► its turn ──► the loader begins on a load thread ──► it has returned ──► results
-    //                                                                    gives the thread back
+    //   queued ──► permit granted ──► loader starts on a loader thread ──► loader releases the thread ──► results
     //
-    // These steps are calls, not awaits. So a loader that answers at once has its results kept, and sent to other
-    // members, by the thread that it ran on: an await would change threads, at several times the price of a quick load.
+    // The steps are chained with synchronous callbacks instead of awaits. If the loader returns immediately, its own
+    // thread stores the results and sends them to other members. A thread switch would cost several times as much as
+    // such a load.
 
     private readonly GroupLoader _loader;
     private readonly LoadGate _gate;
@@ -19,19 +23,22 @@ internal sealed class LoaderCall
     private readonly bool _isRefresh;
     private readonly Action<LoaderCall, LoadResult[]> _land;
     private readonly LinkedListNode<Action> _place;
-    private CancellationTokenSource? _cancellation;   // from its turn on
+    // Created when the invocation is granted its permit; null until then.
+    private CancellationTokenSource? _cancellation;
     private ITimer? _limit;
     private int _wanted;
     private int _hasBegun;
     private int _isOver;
-    private int _holds = 2;   // on its place, once it had its turn: the loader's thread, and the call itself
+    // The reference count on the permit: one for the loader's thread, and one for the unfinished invocation.
+    private int _holds = 2;
 
-    /// <param name="loader">The loader.</param>
-    /// <param name="gate">Where it gets in line.</param>
-    /// <param name="time">The clock of the loader's limit.</param>
-    /// <param name="flights">What to load.</param>
-    /// <param name="isRefresh">Whether they have old values, which serve until it is over.</param>
-    /// <param name="land">Called once, with a result for each flight, in their order.</param>
+    /// <summary>Creates an invocation for the given flights. <see cref="Start"/> queues it.</summary>
+    /// <param name="loader">Invokes the user's loader.</param>
+    /// <param name="gate">Limits the number of concurrent invocations.</param>
+    /// <param name="time">The time source for the load timeout.</param>
+    /// <param name="flights">The flights whose keys are loaded.</param>
+    /// <param name="isRefresh">Whether this is a background refresh of entries that are still being served.</param>
+    /// <param name="land">The completion callback, invoked once with one result per flight, in the same order.</param>
     public LoaderCall(
         GroupLoader loader,
         LoadGate gate,
@@ -53,13 +60,15 @@ internal sealed class LoaderCall
 
     public IReadOnlyList<Flight> Flights { get; }
 
-    /// <summary>Whether it had its turn, or still waits for one.</summary>
+    /// <summary>Whether the invocation has been granted a concurrency permit and is no longer queued.</summary>
     public bool HasBegun => Volatile.Read(ref _hasBegun) != 0;
 
-    /// <summary>Gets in line, and calls the loader when it is its turn.</summary>
+    /// <summary>Queues the invocation. The loader is called as soon as a concurrency permit is available.</summary>
     public void Start() => _gate.Enter(_place);
 
-    /// <summary>No caller waits for one of the flights any more; when that is so for all, the call ends.</summary>
+    /// <summary>
+    /// Records that one flight has no waiting callers left. When no flight has any, the invocation is aborted.
+    /// </summary>
     public void Abandon()
     {
         if (Interlocked.Decrement(ref _wanted) == 0)
@@ -68,14 +77,19 @@ internal sealed class LoaderCall
         }
     }
 
-    /// <summary>Ends the call, whatever the loader makes of it.</summary>
+    /// <summary>
+    /// Aborts the invocation: cancels the loader and completes all flights as timed out, without waiting for the
+    /// loader.
+    /// </summary>
     public void End() => End(null);
 
     private void Run()
     {
         var cancellation = new CancellationTokenSource();
         _cancellation = cancellation;
-        Interlocked.Exchange(ref _hasBegun, 1);   // before it looks whether it is over; the end does the reverse
+        // Set the started flag before reading the completed flag. Completion does the reverse, so at least one side
+        // sees the other's flag.
+        Interlocked.Exchange(ref _hasBegun, 1);
         if (Volatile.Read(ref _isOver) != 0)
         {
             Release();
@@ -92,7 +106,8 @@ internal sealed class LoaderCall
         }
         catch (Exception fault)
         {
-            // A flight that never lands would keep its callers and its key.
+            // Fail the flights if the loader could not be started. A flight that never completes would block its
+            // callers and its key.
             End(GroupLoader.Fail(Flights, FaultText.Of(fault)));
             Release();
         }

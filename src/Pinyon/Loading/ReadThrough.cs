@@ -3,8 +3,12 @@ using Pinyon.Observation;
 
 namespace Pinyon.Loading;
 
-/// <summary>Brings missing keys into a group: one load for each, however many callers ask at once.</summary>
-/// <remarks>Knows neither peers nor ring: its caller has decided that this node is the one to load.</remarks>
+/// <summary>
+/// Loads missing keys into a group with single flight: concurrent requests for one key share one load.
+/// </summary>
+/// <remarks>
+/// This class is unaware of the cluster. The caller has already determined that this node should load the key.
+/// </remarks>
 internal sealed class ReadThrough(
     GroupOptions options,
     ILoadTarget entries,
@@ -13,18 +17,20 @@ internal sealed class ReadThrough(
     GroupCounters counters,
     TimeProvider time) : IAsyncDisposable
 {
-    // Two callers miss one key. Without the second look, the later one would load what is there already:
+    // Race 1: two callers miss the same key. Without a second lookup, the later caller would load the key again:
     //
-    //   A  looks: nothing    starts a flight ──── loads ──── keeps, ends the flight
-    //   B          looks: nothing                                                    no flight: starts another (wrong)
+    //   A  lookup: miss    starts a flight ── loads ── stores, removes the flight
+    //   B          lookup: miss                                                   finds no flight, loads again (wrong)
     //
-    // Both looking again and keeping happen under the key's lock, so B sees either the flight or what it brought.
+    // The second lookup and the storing of the result both run under the key's lock, so B finds either the flight or
+    // its result.
     //
-    // A writer comes while a flight is under way. What the flight read at the origin may be older than what is written:
+    // Race 2: a write arrives during a load. The value read from the origin may be older than the write, so the write
+    // detaches the flight:
     //
-    //   flight   version 7 ──── reads the origin ─────────────────── brings the old value: for A alone, never kept
-    //   writer                                     version 9, detaches the flight, acknowledges
-    //   C                                                              looks: 9 (or, after a delete, a new flight)
+    //   flight   version 7 ── reads the origin ───────────────── returns the old value to A only; it is not stored
+    //   writer                          version 9, detaches the flight, acknowledges
+    //   C                                                        lookup: version 9 (after a delete: a new flight)
 
     private readonly GroupLoader _loader = new(options);
     private readonly LoadGate _gate = new(options.MaxConcurrentLoads);
@@ -35,8 +41,13 @@ internal sealed class ReadThrough(
     /// <inheritdoc cref="GroupLoader.Threads"/>
     public TaskScheduler Threads => _loader.Threads;
 
-    /// <summary>Looks again, and loads what is still not there; waits as long as the caller may.</summary>
-    /// <exception cref="OperationCanceledException">The caller cancelled its wait; others may still wait.</exception>
+    /// <summary>
+    /// Returns one outcome per key: from the store if the key has been cached meanwhile, otherwise from a new or shared
+    /// load. Waits for at most <paramref name="patience"/>.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">
+    /// The caller cancelled its wait. The load continues for any other callers.
+    /// </exception>
     public async ValueTask<LoadOutcome[]> LoadAsync(
         IReadOnlyList<CacheKey> keys, TimeSpan patience, CancellationToken cancellationToken)
     {
@@ -46,22 +57,26 @@ internal sealed class ReadThrough(
         counters.Loads.Add(keys.Count);
         try
         {
-            // 1. Each key: look again, join its flight, or start one.
+            // 1. For each key, check the store again, and on a miss join the key's flight or start a new one.
             for (int i = 0; i < joined.Length; i++) joined[i] = JoinOrStart(keys[i], started, out outcomes[i]);
         }
         finally
         {
-            // 2. What was started here is loaded together, whatever happens to this caller.
+            // 2. Invoke the loader for the new flights, even after an exception, because other callers may have joined
+            //    them.
             Start(started, isRefresh: false);
         }
 
-        // 3. Wait for all of them; each has an answer within the caller's time.
+        // 3. Wait until every flight completes or the caller's timeout expires.
         if (joined.Length != 1) return await WaitForAllAsync(joined, outcomes, patience, cancellationToken);
         if (joined[0] is { } flight) outcomes[0] = await WaitAsync(flight, patience, cancellationToken);
         return outcomes!;
     }
 
-    /// <summary>Loads a key anew while its old value serves, unless that is going on already.</summary>
+    /// <summary>
+    /// Starts a background reload of <paramref name="key"/> if a refresh is due and no load is in progress. The old
+    /// value is served meanwhile.
+    /// </summary>
     public void Refresh(in CacheKey key)
     {
         FlightStripe stripe = flights[key];
@@ -79,7 +94,7 @@ internal sealed class ReadThrough(
         Start([flight], isRefresh: true);
     }
 
-    /// <summary>Ends all loads; their waiters get <see cref="LoadKind.TimedOut"/>.</summary>
+    /// <summary>Aborts all loads. Their waiting callers get <see cref="LoadKind.TimedOut"/>.</summary>
     public async ValueTask DisposeAsync()
     {
         Interlocked.Exchange(ref _isStopped, 1);
@@ -126,7 +141,8 @@ internal sealed class ReadThrough(
     private void Call(IReadOnlyList<Flight> flights, bool isRefresh)
     {
         var call = new LoaderCall(_loader, _gate, time, flights, isRefresh, Land);
-        _calls[call] = true;   // before it starts, so that its end takes it out
+        // Register the invocation before starting it, because it can complete synchronously and remove itself.
+        _calls[call] = true;
         call.Start();
         if (Volatile.Read(ref _isStopped) != 0) call.End();
     }
@@ -152,18 +168,19 @@ internal sealed class ReadThrough(
         {
             outcome = Keep(flight, result, out bool failed);
 
-            // Counted after it is kept: a reader of the count finds the entry.
+            // Count the load only after storing the result, so that anyone who sees the counter change also finds the
+            // entry.
             (failed ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
             if (flight.IsKept) observer.Landed(flight);
         }
         catch (ObjectDisposedException) when (_isStopped != 0)
         {
-            // The node has ended, and with it everything that waits for the flight.
+            // The node is shutting down and the store is disposed. The flight completes as timed out.
         }
         catch (Exception fault)
         {
-            // Bytes lie in the loader's own memory, which may be gone. It is this flight's failure, not that of the
-            // others that were loaded with it.
+            // Storing can fail because the value is in memory that the loader owns and may have freed. Fail only this
+            // flight, not the other flights of the batch.
             counters.LocalLoadErrors.Add(1);
             outcome = LoadOutcome.Failed(FaultText.Of(fault));
         }
@@ -216,7 +233,8 @@ internal sealed class ReadThrough(
         }
     }
 
-    // The last waiter that leaves takes the flight along: later callers start another, which is not cancelled.
+    // Unregisters one waiting caller. The last caller to leave detaches and abandons the flight, so that later callers
+    // start a new load instead of joining a cancelled one.
     private void Leave(Flight flight)
     {
         FlightStripe stripe = flights[flight.Key];

@@ -1,18 +1,20 @@
 namespace Pinyon.Loading;
 
-/// <summary>The flags of a grant of the right to load, and of its release.</summary>
+/// <summary>The flags that are sent when a load lease is granted or released.</summary>
 [Flags]
 internal enum RightMarks
 {
     None = 0,
 
-    /// <summary>Of a grant: the owner still has an entry.</summary>
+    /// <summary>In a grant: the owner still has an entry for the key.</summary>
     HasEntry = 1,
 
-    /// <summary>Of a release: the load has failed. Of a grant: the previous load has failed.</summary>
+    /// <summary>In a release: the holder's load failed. In a grant: the previous holder's load failed.</summary>
     Failed = 2,
 
-    /// <summary>Of a release: the next load would deliver nothing either, so all that wait load now, one with a ticket.
-    /// Otherwise the last of n instances would wait for n loads.</summary>
+    /// <summary>
+    /// In a release: the next load would not store a value either, so all waiting callers run their factories now, and
+    /// one of them gets the lease token. Otherwise the last of n instances would wait for n sequential loads.
+    /// </summary>
     FreesAll = 4,
 }

@@ -74,7 +74,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         (found[1].Error!.Failure, found[1].Error!.Message).ShouldBe((CacheFailure.LoadFailed, "no luck"));
         (found[2].Entry, found[2].Error).ShouldBe((null, null));
         (found[3].Error!.Failure, found[3].Error!.Message)
-            .ShouldBe((CacheFailure.LoadFailed, "The loader brought no result."));
+            .ShouldBe((CacheFailure.LoadFailed, "The loader returned null."));
         found.Where((_, i) => i is < 1 or > 3)
             .ShouldAllBe(result => ScriptedLoader.TextOf(result.Entry) == "nut");
     }
@@ -91,7 +91,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         IReadOnlyList<BatchGetResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
 
         found.ShouldAllBe(result => result.Error!.Failure == CacheFailure.LoadFailed);
-        found[0].Error!.Message.ShouldStartWith("The loader brought 1 results for ");
+        found[0].Error!.Message.ShouldStartWith("The loader returned 1 results for ");
         (await cluster["a"].Group("default").GetAsync("pine", Cancellation)).ShouldBeNull();
     }
 

@@ -112,7 +112,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     [Theory]
     [InlineData("Pinyon throws at once")]
     [InlineData("Pinyon throws later")]
-    [InlineData("The loader brought no result.")]
+    [InlineData("The loader returned null.")]
     public async Task ThrowingLoader_ReachesEveryWaiter_AndLeavesNoFlightBehind(string message)
     {
         var release = new TaskCompletionSource();
