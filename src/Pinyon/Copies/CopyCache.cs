@@ -6,27 +6,27 @@ using Pinyon.Versions;
 
 namespace Pinyon.Copies;
 
-/// <summary>Copies of other owners' hot entries, in a bounded part of this node's memory (R4).</summary>
-/// <remarks>Reading one takes no lock and allocates nothing but the value.</remarks>
+/// <summary>The near cache: a size-bounded local cache of hot entries that other members own.</summary>
+/// <remarks>A read takes no lock and allocates only the value.</remarks>
 internal sealed class CopyCache : IDisposable
 {
-    // Copies are kept in a store of their own, so their bytes are counted, the coldest makes room, and they expire. A
-    // copy is valid as long as the lease under which it was granted is held. The reader asks the lease, not the copy:
-    // when a lease is lost, all its copies are void at once without looking for them.
+    // The near cache has its own EntryStore, which provides memory accounting, eviction and expiration. An entry is
+    // valid only while this node holds the read lease under which the entry was granted. Each read checks the lease, so
+    // losing a lease invalidates all its entries at once, without a scan.
     //
-    // A revocation may overtake the answer that grants a copy:
+    // An invalidation can overtake the reply that grants an entry:
     //
-    //   holder   get k ──────────────────────── revoked ──── the answer: a copy of what k was before
-    //   owner         noted, read ─ write: revoke ┘  apply
+    //   lease holder   get k ─────────────────────────── invalidated ──── the reply arrives, with the old value of k
+    //   owner               register, read ─ write: invalidate ┘  apply
     //
-    // Revocations are numbered. A get remembers the number of the last one when it is sent, and each stripe of keys
-    // remembers the number of its own last one; an answer is kept only if the stripe's is not the younger of the two.
-    // So a revocation marks all gets in flight "do not keep" without a list of them, and with a thousand stripes it
-    // hits hardly any that it does not mean.
+    // To detect this race, invalidations have sequence numbers. A get records the latest number when it is sent, and
+    // each stripe of keys records the number of its own latest invalidation. A reply is cached only if the stripe's
+    // number is not higher than the get's. An invalidation thus rejects the gets in flight without tracking them, and
+    // with 1,024 stripes it rarely affects other keys.
 
     private const int StripeCount = 1024;
 
-    /// <summary>No copy takes more than this part of their memory.</summary>
+    /// <summary>The divisor of the near cache's memory that gives the maximum size of one entry (1/16).</summary>
     private const int LargestPart = 16;
 
     private readonly int _largest;
@@ -36,17 +36,23 @@ internal sealed class CopyCache : IDisposable
     private long _allRevoked;
     private long _void;
 
-    /// <param name="bytes">What all copies may take.</param>
+    /// <summary>Creates an empty near cache.</summary>
+    /// <param name="bytes">The memory budget for all near-cache entries, in bytes.</param>
     public CopyCache(long bytes)
     {
         _largest = (int)Math.Min(bytes / LargestPart, StoreOptions.MaxValueBytesLimit);
         _store = new EntryStore(new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _largest });
     }
 
-    /// <summary>The number of the last revocation. A get asks before it is sent.</summary>
+    /// <summary>
+    /// The sequence number of the most recent invalidation. A get records this number before it is sent.
+    /// </summary>
     public long LastRevocation => Volatile.Read(ref _revocations);
 
-    /// <summary>What the copies take and did; grants and revocations are the owner's to count.</summary>
+    /// <summary>
+    /// The near cache's size, hit and eviction statistics. The owner-side counters for grants and invalidations are
+    /// left at zero.
+    /// </summary>
     public CopyStatistics Statistics
     {
         get
@@ -63,12 +69,17 @@ internal sealed class CopyCache : IDisposable
         }
     }
 
-    /// <summary>Reads a copy.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="lease">The lease from the key's owner, found held at <paramref name="now"/>.</param>
-    /// <param name="now">A moment after the caller asked.</param>
-    /// <param name="copy">The entry, if there is a valid copy of it.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <summary>
+    /// Reads an entry from the near cache, provided that it was granted under <paramref name="lease"/> and has not been
+    /// invalidated.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="lease">
+    /// The read lease from the key's owner, which the caller has verified to be valid at <paramref name="now"/>.
+    /// </param>
+    /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
+    /// <param name="copy">The cached entry, if a valid entry was found.</param>
+    /// <returns>True on a hit.</returns>
     public bool TryRead(scoped EntryKey key, HeldLease lease, long now, out PeerResult copy)
     {
         CopySink sink = default;
@@ -89,12 +100,16 @@ internal sealed class CopyCache : IDisposable
         return true;
     }
 
-    /// <summary>Keeps a copy, unless its key was revoked after it was asked for.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="entry">What the owner answered.</param>
-    /// <param name="stamp">Lease, last revocation, and the entry's own expiry.</param>
-    /// <param name="endsAt">When the copy ends at the latest.</param>
-    /// <param name="now">Milliseconds.</param>
+    /// <summary>
+    /// Stores an entry in the near cache, unless it is too large or its key was invalidated after the request was sent.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="entry">The result that the owner sent.</param>
+    /// <param name="stamp">
+    /// The read lease ID, the invalidation number at the time of the request, and the entry's expiration time.
+    /// </param>
+    /// <param name="endsAt">The time at which the near-cache entry expires, in monotonic milliseconds.</param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
     public void Keep(scoped EntryKey key, in PeerResult entry, in CopyStamp stamp, long endsAt, long now)
     {
         if (entry.Value.Length > _largest - CopyStamp.Length) return;
@@ -112,7 +127,9 @@ internal sealed class CopyCache : IDisposable
         }
     }
 
-    /// <summary>Ends the copy of a key. From here on no get that was sent before can bring it back.</summary>
+    /// <summary>
+    /// Removes <paramref name="key"/> from the near cache, and prevents replies to earlier gets from adding it again.
+    /// </summary>
     public void Revoke(scoped EntryKey key, long now)
     {
         Stripe stripe = StripeOf(key);
@@ -123,14 +140,19 @@ internal sealed class CopyCache : IDisposable
         }
     }
 
-    /// <summary>Makes all copies void. Their memory is used again when others need it.</summary>
+    /// <summary>
+    /// Invalidates all near-cache entries in constant time. Their memory is reclaimed later by eviction or expiration.
+    /// </summary>
     public void RevokeAll() => VoidUpTo(Interlocked.Increment(ref _revocations));
 
-    /// <summary>Makes copies void that were asked for before a revocation.</summary>
-    /// <remarks>Raised, not written: of two calls at the same time the one that counted first may come last.</remarks>
+    /// <summary>
+    /// Invalidates all entries that were requested before the invalidation with the number
+    /// <paramref name="revocation"/>.
+    /// </summary>
+    /// <remarks>The stored number is only ever raised, because two concurrent calls can arrive out of order.</remarks>
     public void VoidUpTo(long revocation) => Atomic.Raise(ref _allRevoked, revocation);
 
-    /// <summary>Returns the memory of copies that ended.</summary>
+    /// <summary>Frees the memory of expired near-cache entries.</summary>
     public void Tick(long now, int maxWork) => _store.Tick(now, maxWork);
 
     public void Dispose() => _store.Dispose();

@@ -4,11 +4,15 @@ using Pinyon.Cluster.Leases;
 
 namespace Pinyon.Copies;
 
-/// <summary>Tells whether an object that was made from an entry is still what the entry's owner has (R4).</summary>
-/// <remarks>It is made before the entry is asked for, and is void until it is granted.</remarks>
-/// <param name="key">The key's hash.</param>
-/// <param name="stamps">The stamps of the group's keys.</param>
-/// <param name="views">The cluster.</param>
+/// <summary>
+/// A change token that indicates whether an object in an L1 cache still matches the entry at the key's owner.
+/// </summary>
+/// <remarks>
+/// Create the token before requesting the entry. The token is invalid until <see cref="Grant"/> is called.
+/// </remarks>
+/// <param name="key">The hash of the entry's key.</param>
+/// <param name="stamps">The group's per-key change counters.</param>
+/// <param name="views">The source of the cluster view. Any view change invalidates the token.</param>
 internal sealed class CopyPermit(ulong key, KeyStamps stamps, ViewPublisher views)
 {
     private readonly long _view = views.Changes;
@@ -16,11 +20,20 @@ internal sealed class CopyPermit(ulong key, KeyStamps stamps, ViewPublisher view
     private HeldLease? _lease;
     private long _endsAt;
 
-    /// <param name="lease">The lease from the key's owner; null if that is this node.</param>
-    /// <param name="endsAt">When the copy ends at the latest.</param>
-    public void Grant(HeldLease? lease, long endsAt) => (_lease, _endsAt) = (lease, endsAt);
+    /// <summary>Activates the token after the owner has allowed the entry to be cached.</summary>
+    /// <param name="lease">The read lease from the key's owner, or null if this node is the owner.</param>
+    /// <param name="endsAt">The time at which the token expires, in monotonic milliseconds.</param>
+    public void Grant(HeldLease? lease, long endsAt)
+    {
+        _lease = lease;
+        _endsAt = endsAt;
+    }
 
-    /// <param name="now">A moment after the caller asked.</param>
+    /// <summary>
+    /// Returns whether the cached object may still be served: the token has not expired, neither the key nor the
+    /// cluster view has changed, and the read lease is still held.
+    /// </summary>
+    /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsValid(long now)
     {

@@ -3,22 +3,32 @@ using Pinyon.Entries;
 
 namespace Pinyon.Copies;
 
-/// <summary>What an owner remembers of a key that was copied.</summary>
-/// <param name="Holders">The marks of the holders that have a copy, until the time below.</param>
-/// <param name="Until">When the last of these copies has certainly ended, and the record may be forgotten.</param>
-/// <param name="Balance">Reads seen here less what writes cost; copies are granted above zero.</param>
+/// <summary>The owner's record of which members have one key in their near caches.</summary>
+/// <param name="Holders">
+/// A bit mask of the lease holders that have the entry. It is valid until <see cref="Until"/>.
+/// </param>
+/// <param name="Until">
+/// The time by which all those near-cache entries have expired, so that the record can be removed.
+/// </param>
+/// <param name="Balance">
+/// The reads seen by the owner minus the cost of writes. Near caching is granted only while the balance is positive.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CopyRecord(ulong Holders, long Until, int Balance)
 {
     /// <summary>
-    /// How long the owner remembers a copy beyond its end, in milliseconds: a holder that asks again then reads the
-    /// key about once a second at least, and gets the next copy although its copies hide its reads from the rates.
+    /// The time for which the owner retains a record after the near-cache entry has expired, in milliseconds. A lease
+    /// holder that requests the key again within this time is granted the entry again, even though its near-cache hits
+    /// did not count toward the key's read rate.
     /// </summary>
     public const long Linger = 1000;
 
     public ulong HoldersAt(long now) => now < Until ? Holders : 0;
 
-    /// <summary>Read or written now: its balance is worth remembering for a while.</summary>
+    /// <summary>
+    /// Returns the record after a read or a write: with new holders and balance, and retained for at least
+    /// <see cref="Linger"/> from now.
+    /// </summary>
     public CopyRecord Touched(ulong holders, int balance, long now) =>
         new(holders, Math.Max(Until, now + Linger), balance);
 

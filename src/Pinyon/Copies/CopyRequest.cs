@@ -2,8 +2,15 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Copies;
 
-/// <summary>What a look-up that asks for copies remembers from before it was sent.</summary>
-/// <param name="SentAt">When it was sent, or a little earlier; 0 = it asks for none.</param>
-/// <param name="LastRevocation">The last revocation until then: a younger one makes its copies void.</param>
+/// <summary>
+/// The state captured before a get is sent, which decides whether and for how long the reply may be put in the near
+/// cache.
+/// </summary>
+/// <param name="SentAt">
+/// The time just before the request was sent, in monotonic milliseconds, or 0 if the reply must not be cached.
+/// </param>
+/// <param name="LastRevocation">
+/// The latest invalidation number at that time. A later invalidation of a key prevents caching its result.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CopyRequest(long SentAt, long LastRevocation);

@@ -6,33 +6,40 @@ using Pinyon.Peers;
 
 namespace Pinyon.Copies;
 
-/// <summary>Ends the copies of a group's entries before, or after, they change (R4).</summary>
+/// <summary>
+/// Invalidates a group's entries in other members' near caches and in L1 caches: before a write is applied, and after a
+/// load has replaced an entry.
+/// </summary>
 /// <param name="group">The group's name.</param>
-/// <param name="table">Which members hold copies.</param>
-/// <param name="stamps">Ends the objects of this node's own first level.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <param name="table">Tracks which members have which keys in their near caches.</param>
+/// <param name="stamps">The per-key change counters, which invalidate objects in this node's own L1 cache.</param>
+/// <param name="views">The source of the current cluster view and the granted read leases.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class CopyRevoker(
     string group, CopyTable table, KeyStamps stamps, ViewPublisher views, NodeContext node)
     : IAsyncDisposable
 {
-    // GroupWrites has the order of a write. Here is its first part: stop granting, then revoke at all holders at once;
-    // a holder that does not answer within a third of a lease gets no more of it, and is waited for until its lease is
-    // over. So a write waits for one lease and a third at most. Whatever the holder has is void when the wait is over,
-    // by its own clock, and then it is barred.
+    // This is the invalidation step of a write (see GroupWrites): stop granting the keys, then send invalidations to
+    // all lease holders in parallel. If a holder does not reply within a third of the lease duration, its read lease is
+    // no longer renewed, and the write waits for the lease to expire. By then the holder's own clock has invalidated
+    // its entries, and that lease cannot be used again. A write therefore waits at most one and a third lease
+    // durations.
     //
-    // A load makes no promise, so the order is reversed: it lands at once, and the copies of what it
-    // replaced end a round trip later, in the background, or with the lease of a holder that does not answer.
+    // Loads are not covered by the read-your-writes guarantee, so they use the reverse order. The loaded value is
+    // stored immediately, and the old near-cache entries are invalidated in the background: after one round trip, or
+    // when the lease of an unresponsive holder expires.
 
     private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(LeaseTimes.Length / 3);
 
     private readonly ConcurrentDictionary<Task, bool> _underWay = new();
     private readonly CancellationTokenSource _ended = new();
 
-    /// <summary>Revocations that were sent.</summary>
+    /// <summary>The number of invalidation messages that have been sent to lease holders.</summary>
     public Counter Revoked { get; } = new();
 
-    /// <summary>Ends the copies of what is about to be written; the write is applied before the result is disposed.
+    /// <summary>
+    /// Invalidates the near-cache entries for the keys that are about to be written, and blocks new grants for those
+    /// keys. Apply the write before disposing the returned scope.
     /// </summary>
     public ValueTask<CopyWrite> BeginAsync(PeerItem[] items)
     {
@@ -41,7 +48,10 @@ internal sealed class CopyRevoker(
         return write.Holders == 0 ? new(write) : RevokeAsync(write, KeysOf(items), CancellationToken.None);
     }
 
-    /// <summary>Ends all copies of the group: many of its keys are about to be removed at once.</summary>
+    /// <summary>
+    /// Invalidates all near-cache entries of the group before a clear or a tag removal, and blocks new grants until the
+    /// returned scope is disposed.
+    /// </summary>
     public ValueTask<CopyWrite> BeginAllAsync()
     {
         var write = CopyWrite.OfAll(table, node.Time.Now);
@@ -49,12 +59,16 @@ internal sealed class CopyRevoker(
         return write.Holders == 0 ? new(write) : RevokeAsync(write, keys: [], CancellationToken.None);
     }
 
-    /// <summary>Begins to end the copies of a key that a load has replaced. Nothing waits for it.</summary>
+    /// <summary>
+    /// Starts invalidating the near-cache entries of a key whose value a load has replaced. Does not wait for the lease
+    /// holders.
+    /// </summary>
     public void EndOvertaken(in CacheKey key)
     {
         stamps.Raise(key);
 
-        // A reader of the old entry was noted before it read (CopyTable), so a look after the load finds it.
+        // Skip the invalidation if the key has no lease holders. Readers of the old entry were registered before they
+        // read it (see CopyTable), so this check cannot miss them.
         if (table.HoldersOf(key.Hash, node.Time.Now) == 0) return;
 
         Task ending = EndAsync(key);
@@ -85,11 +99,12 @@ internal sealed class CopyRevoker(
         }
         catch (OperationCanceledException)
         {
-            // The node has ended, and its leases end by themselves.
+            // The node is shutting down. The read leases that it granted expire on their own.
         }
     }
 
-    // Each revocation names all keys, so that a holder that answers has none of them.
+    // Sends an invalidation to every lease holder of the write, and waits for all of them. Each message lists all the
+    // keys, so one acknowledgement covers every key that the holder may have.
     private async ValueTask<CopyWrite> RevokeAsync(
         CopyWrite write, PeerItem[] keys, CancellationToken cancellationToken)
     {

@@ -2,10 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Copies;
 
-/// <summary>What stands in front of a copy's value: under what it is valid.</summary>
-/// <param name="Lease">The id of the lease that it is held under.</param>
-/// <param name="Asked">The number of the last revocation when its request was sent.</param>
-/// <param name="ExpiresAt">When the entry itself expires; the copy may end earlier. 0 = never.</param>
+/// <summary>
+/// The header that is stored in front of each near-cache value, and is used to check that the entry is still valid.
+/// </summary>
+/// <param name="Lease">The ID of the read lease under which the entry was granted.</param>
+/// <param name="Asked">The latest invalidation number at the time when the entry was requested.</param>
+/// <param name="ExpiresAt">
+/// The expiration time of the owner's entry, or 0 if it does not expire. The near-cache entry can expire earlier.
+/// </param>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct CopyStamp(long Lease, long Asked, long ExpiresAt)
 {

@@ -4,31 +4,38 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Copies;
 
-/// <summary>Which members hold copies of this node's keys, and which keys are being written (R4).</summary>
+/// <summary>
+/// Tracks which members have this node's keys in their near caches, and which keys are being written and therefore must
+/// not be granted.
+/// </summary>
 internal sealed class CopyTable
 {
-    // A get that grants a copy and a write of the same key, in the order in which they reach the key's stripe:
+    // A get that grants a near-cache entry can race with a write of the same key. The lock of the key's stripe orders
+    // them:
     //
-    //   get    note the holder │ read the store │ answer: a copy
-    //   write                  │ mark │ tell the noted holders, or wait │ apply │ acknowledge │ unmark
+    //   get    register the holder │ read the store │ reply with a grant
+    //   write                      │ mark the stripe │ invalidate the holders │ apply │ acknowledge │ unmark
     //
-    //   Get first:   the write finds the holder noted and tells it, whether or not the answer has arrived there.
-    //   Write first: the get finds the mark. It is answered without a copy.
-    //   After it:    the get reads what the write has applied.
+    //   Get first:     the write finds the holder and invalidates it, even if the get's reply has not arrived yet.
+    //   Write first:   the get finds the mark, and is served without a grant.
+    //   After unmark:  the get reads the new value.
     //
-    // So the holder must be noted before the store is read, and the mark set before the holders are taken. The mark is
-    // kept for the whole stripe and not for the key: a write costs two short locks, and nothing is allocated for keys
-    // without copies. Other keys of the stripe get no new copies until the write ends.
+    // So a get must register the holder before reading the store, and a write must set the mark before collecting the
+    // holders. The mark applies to the whole stripe, so a write takes two short locks and allocates nothing for
+    // untracked keys. The trade-off is that the stripe's other keys get no grants during the write.
     //
-    // Balance. A copy costs a get and a revocation and saves reads, so each key has a balance: what the owner sees of
-    // its reads adds one, a write takes one and one more for each holder that it has to tell. Copies are granted while
-    // the balance is above zero. A key that is written more than read stays below; one that is mostly read buys its
-    // copies back with as many reads as the write cost.
+    // Balance. Near caching saves reads but makes writes more expensive, so each key has a balance. A read at the owner
+    // adds one; a write subtracts one, plus one per holder to invalidate. Entries are granted only while the balance is
+    // positive. A write-heavy key is therefore never near-cached, while a read-heavy key is granted again after as many
+    // reads as the write cost.
     //
-    // Keys are known by their 64-bit hash, which is secret and random per process: that two copied keys share one has a
-    // probability of n² / 2^65, 10^-10 for the 60,000 records of a gigabyte, and no client can provoke it.
+    // Keys are identified by a 64-bit hash with a secret per-process seed, so a client cannot provoke collisions. The
+    // probability of any collision among n tracked keys is n² / 2^65, or 10^-10 for the 60,000 records of a gigabyte.
 
-    /// <summary>What a record takes: 44 bytes in a dictionary whose arrays may be twice as long as filled.</summary>
+    /// <summary>
+    /// The memory charged per record, in bytes. A dictionary entry takes 44 bytes, and the dictionary's arrays can be
+    /// half empty.
+    /// </summary>
     public const long RecordBytes = 96;
 
     private const int MaxStripes = 256;
@@ -40,7 +47,10 @@ internal sealed class CopyTable
     private readonly int _capacity;
     private int _swept;
 
-    /// <param name="bytes">What the table may take; full, it grants no new copies.</param>
+    /// <summary>Creates an empty tracking table.</summary>
+    /// <param name="bytes">
+    /// The table's memory budget, in bytes. A full table does not grant near caching for new keys.
+    /// </param>
     public CopyTable(long bytes)
     {
         long records = Math.Max(1, bytes / RecordBytes);
@@ -49,16 +59,21 @@ internal sealed class CopyTable
         _capacity = (int)Math.Min(int.MaxValue, Math.Max(1, records / stripes));
     }
 
-    /// <summary>Records in the table, of copies that are over as well until they are swept.</summary>
+    /// <summary>The number of records in the table, including expired records that have not been swept yet.</summary>
     public int Count => _stripes.Sum(stripe => stripe.Count());
 
-    /// <summary>Notes that a holder gets a copy. Only after that may the store be read for it.</summary>
-    /// <param name="key">The key's hash.</param>
-    /// <param name="holder">The holder's mark.</param>
-    /// <param name="isHot">Whether the key is read often here; else only who just had a copy gets one again.</param>
-    /// <param name="now">Milliseconds.</param>
-    /// <param name="worth">What the read adds to the key's balance.</param>
-    /// <returns>Whether it may have one.</returns>
+    /// <summary>
+    /// Decides whether a member may put a key in its near cache and, if so, registers the member as a lease holder.
+    /// Call this method before reading the value from the store.
+    /// </summary>
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="holder">The bit that identifies the member's read lease.</param>
+    /// <param name="isHot">
+    /// Whether the key is hot. A key that is not hot is granted only to members that held it recently.
+    /// </param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
+    /// <param name="worth">The amount that this read adds to the key's balance.</param>
+    /// <returns>True if the member may cache the entry.</returns>
     public bool TryGrant(ulong key, ulong holder, bool isHot, long now, int worth = 1)
     {
         Stripe stripe = StripeOf(key);
@@ -77,7 +92,8 @@ internal sealed class CopyTable
 
             ulong holders = record.HoldersAt(now);
             record = record.Touched(holders, Math.Min(record.Balance + worth, MaxBalance), now);
-            if (stripe.Writes > 0 || record.Balance <= 0 || !(isHot || (holders & holder) != 0))
+            bool isEligible = isHot || (holders & holder) != 0;
+            if (stripe.Writes > 0 || record.Balance <= 0 || !isEligible)
             {
                 return false;
             }
@@ -87,15 +103,19 @@ internal sealed class CopyTable
         }
     }
 
-    /// <summary>Whether a write of the key, or of another one of its stripe, is under way.</summary>
+    /// <summary>Returns whether a write is in progress for the key, or for any other key in the same stripe.</summary>
     public bool IsWritten(ulong key)
     {
         Stripe stripe = StripeOf(key);
         lock (stripe.Lock) return stripe.Writes > 0;
     }
 
-    /// <summary>Begins a write: from now on copies of the key are not granted.</summary>
-    /// <returns>The marks of all holders; the write must wait until they have ended their copies, or cannot use them.
+    /// <summary>
+    /// Marks the start of a write, which blocks near-cache grants for the key until <see cref="EndWrite"/> is called.
+    /// </summary>
+    /// <returns>
+    /// A bit mask of the key's lease holders. The write must wait until each has acknowledged an invalidation or its
+    /// read lease has expired.
     /// </returns>
     public ulong BeginWrite(ulong key, long now)
     {
@@ -116,9 +136,11 @@ internal sealed class CopyTable
         }
     }
 
-    /// <summary>Ends a write that was applied, or given up.</summary>
-    /// <param name="key">The key's hash.</param>
-    /// <param name="ended">The marks of the members that hold no copy any more.</param>
+    /// <summary>
+    /// Marks the end of a write, whether applied or abandoned, and allows near-cache grants for the key again.
+    /// </summary>
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="ended">A bit mask of the lease holders whose near-cache entries were invalidated.</param>
     public void EndWrite(ulong key, ulong ended)
     {
         Stripe stripe = StripeOf(key);
@@ -133,8 +155,10 @@ internal sealed class CopyTable
         }
     }
 
-    /// <summary>Begins a write of every key.</summary>
-    /// <returns>The marks of all members that hold a copy.</returns>
+    /// <summary>
+    /// Marks the start of a group-wide write, such as a clear, which blocks near-cache grants for all keys.
+    /// </summary>
+    /// <returns>A bit mask of all members that have any of this node's keys in their near caches.</returns>
     public ulong BeginWriteOfAll(long now)
     {
         ulong holders = 0;
@@ -153,8 +177,8 @@ internal sealed class CopyTable
         return holders;
     }
 
-    /// <summary>Ends a write of every key.</summary>
-    /// <param name="ended">The marks of the members that hold no copy of any key any more.</param>
+    /// <summary>Marks the end of a group-wide write, and allows near-cache grants again.</summary>
+    /// <param name="ended">A bit mask of the lease holders whose near-cache entries were all invalidated.</param>
     public void EndWriteOfAll(ulong ended)
     {
         foreach (Stripe stripe in _stripes)
@@ -171,7 +195,7 @@ internal sealed class CopyTable
         }
     }
 
-    /// <summary>The marks of the members that hold a copy of a key.</summary>
+    /// <summary>Returns a bit mask of the members that have the key in their near caches.</summary>
     public ulong HoldersOf(ulong key, long now)
     {
         Stripe stripe = StripeOf(key);
@@ -181,7 +205,7 @@ internal sealed class CopyTable
         }
     }
 
-    /// <summary>Forgets what is over, in one stripe for each call.</summary>
+    /// <summary>Removes the expired records from one stripe. Successive calls cycle through the stripes.</summary>
     public void Sweep(long now)
     {
         Stripe stripe = _stripes[Interlocked.Increment(ref _swept) & (_stripes.Length - 1)];
@@ -191,7 +215,8 @@ internal sealed class CopyTable
         }
     }
 
-    // The store cuts its shards by the top bits; these are as good.
+    // Selects the stripe by the low bits of the hash. The store selects shards by the high bits; both are equally well
+    // distributed.
     private Stripe StripeOf(ulong key) => _stripes[(int)key & (_stripes.Length - 1)];
 
     private sealed class Stripe
@@ -212,7 +237,10 @@ internal sealed class CopyTable
             }
         }
 
-        /// <summary>Sweeps a full stripe, but not for each of the gets that find it full.</summary>
+        /// <summary>
+        /// Removes expired records from a full stripe, at most once per second, and returns whether any space was
+        /// freed.
+        /// </summary>
         public bool MakeRoomLocked(long now)
         {
             if (now - SweptAt < CopyRecord.Linger)

@@ -3,7 +3,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.Copies;
 
-/// <summary>A write under way: from its beginning to its end, copies of what it writes are not granted (R4).</summary>
+/// <summary>
+/// The scope of a write in progress. Until the scope is disposed, no member is allowed to put the written keys in its
+/// near cache.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct CopyWrite : IDisposable
 {
@@ -17,10 +20,12 @@ internal readonly struct CopyWrite : IDisposable
         Holders = holders;
     }
 
-    /// <summary>The marks of the holders to tell before the write is applied.</summary>
+    /// <summary>A bit mask of the lease holders that must be invalidated before the write is applied.</summary>
     public ulong Holders { get; }
 
-    /// <summary>Begins a write of these keys.</summary>
+    /// <summary>
+    /// Starts a write scope for the keys of <paramref name="items"/>, and collects their lease holders.
+    /// </summary>
     public static CopyWrite Of(CopyTable table, PeerItem[] items, long now)
     {
         ulong holders = 0;
@@ -28,13 +33,18 @@ internal readonly struct CopyWrite : IDisposable
         return new(table, items, holders);
     }
 
-    /// <summary>Begins a write of every key of the group.</summary>
+    /// <summary>Starts a write scope for all keys of the group, and collects all lease holders.</summary>
     public static CopyWrite OfAll(CopyTable table, long now) => new(table, items: null, table.BeginWriteOfAll(now));
 
-    /// <summary>The write was applied, and its holders know of all its keys.</summary>
+    /// <summary>
+    /// Ends the scope after all lease holders were invalidated: unregisters those holders and allows grants again.
+    /// </summary>
     public void Dispose() => End(Holders);
 
-    /// <summary>The write was given up before all holders knew.</summary>
+    /// <summary>
+    /// Ends the scope of a write that was abandoned before all lease holders were invalidated. The holders stay
+    /// registered.
+    /// </summary>
     public void Abandon() => End(0);
 
     private void End(ulong told)

@@ -7,13 +7,16 @@ using Pinyon.Store;
 
 namespace Pinyon.Copies;
 
-/// <summary>A group's part in hot copies: those that this node holds, and those that others hold of it (R4).</summary>
+/// <summary>
+/// Coordinates near caching for one group in both roles: as a lease holder that caches other members' entries, and as
+/// an owner that grants and invalidates near-cache entries.
+/// </summary>
 internal sealed class GroupCopies : IAsyncDisposable
 {
-    /// <summary>Of the group's memory, what it keeps copies of others' entries in.</summary>
+    /// <summary>The divisor of the group's memory that gives the near cache's budget (1/8).</summary>
     private const int CachePart = 8;
 
-    /// <summary>Of the group's memory, what it remembers the holders of its own entries in.</summary>
+    /// <summary>The divisor of the group's memory that gives the budget for tracking lease holders (1/64).</summary>
     private const int TablePart = 64;
 
     private readonly ViewPublisher _views;
@@ -23,12 +26,15 @@ internal sealed class GroupCopies : IAsyncDisposable
     private readonly KeyStamps _stamps;
     private readonly Counter _granted = new();
 
+    /// <summary>Creates the group's near cache, tracking table and invalidator.</summary>
     /// <param name="group">The group's name.</param>
-    /// <param name="budget">The group's memory, of which copies have their part.</param>
-    /// <param name="hot">Which of its own entries others may copy.</param>
-    /// <param name="floors">What was cleared.</param>
-    /// <param name="views">The cluster.</param>
-    /// <param name="node">This node.</param>
+    /// <param name="budget">
+    /// The group's total memory in bytes, from which the near cache and the tracking table take fixed shares.
+    /// </param>
+    /// <param name="hot">The set of this node's hot keys, which other members may cache.</param>
+    /// <param name="floors">The group's invalidation watermarks.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="node">The node's shared clocks and counters.</param>
     public GroupCopies(
         string group, long budget, HotKeys hot, EntryFloors floors, ViewPublisher views, NodeContext node)
     {
@@ -41,33 +47,44 @@ internal sealed class GroupCopies : IAsyncDisposable
         Revoker = new CopyRevoker(group, _table, _stamps, views, node);
     }
 
-    /// <summary>Copies of others' entries.</summary>
+    /// <summary>The local cache of entries that other members own.</summary>
     public CopyCache Cache { get; }
 
-    /// <summary>Ends the copies that others hold.</summary>
+    /// <summary>Invalidates this node's entries in other members' near caches.</summary>
     public CopyRevoker Revoker { get; }
 
     public CopyStatistics Statistics =>
         Cache.Statistics with { Granted = _granted.Value, Revoked = Revoker.Revoked.Value };
 
-    /// <summary>What is left to the group's own entries, if it has copies.</summary>
+    /// <summary>
+    /// Returns the bytes of a group's budget that remain after subtracting the near cache and the tracking table.
+    /// </summary>
     public static long EntryBytes(long budget) => budget - CacheBytes(budget) - TableBytes(budget);
 
-    /// <summary>Whether a group's memory can be divided.</summary>
+    /// <summary>
+    /// Returns whether a group's budget is large enough to give the near cache the minimum size of a store.
+    /// </summary>
     public static bool IsLargeEnough(long budget) => CacheBytes(budget) >= StoreOptions.MinBudgetBytes;
 
-    // ── The holder's side: reads copies, asks for them, keeps them, ends them.
+    // The lease holder's side: reading, requesting, storing and invalidating near-cache entries.
 
-    /// <summary>Answers a look-up from a copy, if there is one under a lease that is held.</summary>
+    /// <summary>
+    /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
+    /// from <paramref name="owner"/>.
+    /// </summary>
     public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult copy)
     {
-        // The moment of the read: a node that is stopped behind this line answers what was true at it, late.
+        // The read takes effect at this instant. If the process is paused after this line, it still returns a value
+        // that was current during the request.
         long now = _node.Time.Now;
         copy = default;
         return owner.Held.Find(view.Ring, now) is { } lease && Cache.TryRead(key.Entry, lease, now, out copy);
     }
 
-    /// <summary>Makes a look-up ask for copies. Call it before the request is sent: times count from here.</summary>
+    /// <summary>
+    /// Adds the near-cache fields to the header of a get, including a lease request if one is due. Call this method
+    /// just before sending, because lease and entry lifetimes are measured from now.
+    /// </summary>
     public CopyRequest Begin(ClusterView view, MemberLink owner, ref PeerHeader header)
     {
         if (header.Final) return default;
@@ -76,14 +93,19 @@ internal sealed class GroupCopies : IAsyncDisposable
         return new CopyRequest(now, Cache.LastRevocation);
     }
 
-    /// <summary>Makes the permit for an object of a first level. Call it before the view is read.</summary>
+    /// <summary>
+    /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
+    /// the token detects any later view change.
+    /// </summary>
     public CopyPermit NewPermit(in CacheKey key) => new(key.Hash, _stamps, _views);
 
     /// <inheritdoc cref="CopyTable.IsWritten"/>
     public bool IsWritten(in CacheKey key) => _table.IsWritten(key.Hash);
 
-    /// <summary>Takes the lease and the copies that a reply carries.</summary>
-    /// <returns>The lease, if a first level has asked and may keep the copy itself.</returns>
+    /// <summary>Processes the read lease in a reply, and stores the granted entries in the near cache.</summary>
+    /// <returns>
+    /// The read lease if an L1 cache sent the request and may retain the entry itself; otherwise null.
+    /// </returns>
     public HeldLease? Take(in CopyRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
         ulong ring = request.Header.Ring;
@@ -109,7 +131,10 @@ internal sealed class GroupCopies : IAsyncDisposable
         return null;
     }
 
-    /// <summary>An owner is about to write: ends the copies of its request, and those on their way here.</summary>
+    /// <summary>
+    /// Handles an invalidation from an owner: invalidates the listed keys in the near cache and in L1, including
+    /// replies that are still in flight. A request without keys invalidates everything.
+    /// </summary>
     public void Revoke(PeerRequest request)
     {
         _stamps.Raise(request.Items);
@@ -117,10 +142,16 @@ internal sealed class GroupCopies : IAsyncDisposable
         for (int i = 0; i < request.Items.Length; i++) Cache.Revoke(request.Items[i].Key.Entry, _node.Time.Now);
     }
 
-    // ── The owner's side: grants copies and names their holders. Revoking is the Revoker's.
+    // The owner's side: granting near-cache entries and listing their lease holders.
 
-    /// <summary>Notes that a holder gets a copy of a key, if it may. Only then may the store be read for it.</summary>
-    /// <remarks>A read of a first level counts twice: its holders get their copies back with one read each.</remarks>
+    /// <summary>
+    /// Decides whether the holder of <paramref name="lease"/> may cache <paramref name="key"/> and, if so, registers
+    /// the holder. Call this method before reading the value from the store.
+    /// </summary>
+    /// <remarks>
+    /// A read for an L1 cache (<paramref name="isWanted"/>) counts twice in the key's balance, so that after a write
+    /// each holder regains the entry with a single read.
+    /// </remarks>
     public bool TryGrant(GrantedLease lease, in CacheKey key, bool isWanted)
     {
         long now = _node.Time.Now;
@@ -130,7 +161,9 @@ internal sealed class GroupCopies : IAsyncDisposable
         return isGranted;
     }
 
-    /// <summary>The names of the members that hold copies of a key.</summary>
+    /// <summary>
+    /// Returns the sorted names of the members that have <paramref name="key"/> in their near caches.
+    /// </summary>
     public IEnumerable<string> HoldersOf(in CacheKey key)
     {
         long now = _node.Time.Now;
@@ -149,7 +182,7 @@ internal sealed class GroupCopies : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        using CopyCache cache = Cache;   // last, whatever happens before
+        using CopyCache cache = Cache; // Dispose the near cache last, even if disposing the invalidator throws.
         await Revoker.DisposeAsync();
     }
 

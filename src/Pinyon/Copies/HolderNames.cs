@@ -2,7 +2,9 @@ using System.Text;
 
 namespace Pinyon.Copies;
 
-/// <summary>The names of a key's holders, as an explanation carries them: lines of UTF-8.</summary>
+/// <summary>
+/// Encodes and decodes the names of a key's lease holders in an explain reply, as newline-separated UTF-8.
+/// </summary>
 internal static class HolderNames
 {
     public static ReadOnlyMemory<byte> ToBytes(IEnumerable<string> names) =>

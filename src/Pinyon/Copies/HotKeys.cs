@@ -4,12 +4,15 @@ using Pinyon.Store;
 
 namespace Pinyon.Copies;
 
-/// <summary>Which of this node's keys are hot: read often recently, or marked as hot by their writer (R4).</summary>
-/// <param name="store">Where they are read.</param>
-/// <param name="threshold">Reads per second from which on a key is hot; 0 = all are.</param>
+/// <summary>
+/// Tracks which of this node's keys are hot and may therefore be near-cached: keys with a high recent read rate, and
+/// keys that their writer marked as hot.
+/// </summary>
+/// <param name="store">The store that measures the read rates.</param>
+/// <param name="threshold">The minimum reads per second for a hot key. With 0, every key is hot.</param>
 internal sealed class HotKeys(EntryStore store, double threshold)
 {
-    /// <summary>How often to measure, in milliseconds.</summary>
+    /// <summary>The interval between updates of the measured hot keys, in milliseconds.</summary>
     private const long Interval = 1000;
 
     private const int MaxMeasured = 1024;
@@ -22,11 +25,12 @@ internal sealed class HotKeys(EntryStore store, double threshold)
     private long _marks;
     private long _measuredAt = long.MinValue / 2;
 
-    /// <param name="key">The key's hash.</param>
+    /// <summary>Returns whether a key is hot, either by its read rate or because its writer marked it.</summary>
+    /// <param name="key">The hash of the key.</param>
     public bool Contains(ulong key) =>
         threshold <= 0 || _measured.Contains(key) || _marked.ContainsKey(key);
 
-    /// <summary>Measures, if the last measurement is a second old.</summary>
+    /// <summary>Updates the set of hot keys from the store's read rates, at most once per second.</summary>
     public void Tick(long now)
     {
         if (now - _measuredAt < Interval) return;
@@ -37,9 +41,9 @@ internal sealed class HotKeys(EntryStore store, double threshold)
             .ToFrozenSet();
     }
 
-    /// <summary>Takes a writer's word that a key is hot, or is not; of too many the oldest is forgotten.</summary>
-    /// <param name="key">The key's hash.</param>
-    /// <param name="isHot">What its last write said.</param>
+    /// <summary>Sets or clears a writer's hot mark for a key. Only the 1,024 most recent marks are retained.</summary>
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="isHot">Whether the latest write marked the key as hot.</param>
     public void Mark(ulong key, bool isHot)
     {
         if (_marked.ContainsKey(key) == isHot) return;
@@ -54,7 +58,9 @@ internal sealed class HotKeys(EntryStore store, double threshold)
             var mark = KeyValuePair.Create(key, ++_marks);
             _marked[key] = mark.Value;
             _order.Enqueue(mark);
-            if (_order.Count > MaxMarked) _marked.TryRemove(_order.Dequeue());   // unless it was marked anew since
+            // Remove the oldest mark. The removal matches the sequence number too, so a key that was marked again
+            // stays.
+            if (_order.Count > MaxMarked) _marked.TryRemove(_order.Dequeue());
         }
     }
 }

@@ -3,29 +3,39 @@ using Pinyon.Peers;
 
 namespace Pinyon.Copies;
 
-/// <summary>A number for each key that grows before the key changes, here or at an owner that revokes here (R4).
+/// <summary>
+/// Per-key change counters for validating L1 objects. A key's counter is incremented before a local write to the key,
+/// and when the key's owner sends an invalidation.
 /// </summary>
-/// <param name="floors">What was cleared.</param>
+/// <param name="floors">
+/// The group's invalidation watermarks. Raising any watermark counts as a change to every key.
+/// </param>
 internal sealed class KeyStamps(EntryFloors floors)
 {
-    // A first level keeps objects, of which the node knows nothing. It reads the key's stamp before it asks for the
-    // entry, and its object is current while the stamp is the same. So a revocation is one increment, also if it
-    // overtakes the answer, and there is no list of objects.
+    // The node does not know which objects an L1 cache holds. Instead, the L1 cache reads the key's counter before
+    // requesting the entry, and its object is valid while the counter is unchanged. An invalidation is therefore a
+    // single increment, and works even if it overtakes the reply.
     //
-    // Keys share stamps. A collision costs one round trip without a value; at 6,500
-    // revocations a second that happens as often as copies end by themselves.
+    // Keys share 65,536 counters by hash. A collision costs one extra round trip that transfers no value. At 6,500
+    // invalidations per second, collisions are as frequent as the normal expiration of cached objects.
 
     private const int Count = 1 << 16;
 
-    /// <summary>Null until a first level asks: 256 KB.</summary>
+    /// <summary>
+    /// The change counters, indexed by key hash. The 256 KB array is allocated when an L1 cache first reads a counter.
+    /// </summary>
     private int[]? _keys;
     private int _all;
 
-    /// <param name="key">The key's hash.</param>
+    /// <summary>
+    /// Returns a key's current change count, which also increases with every group-wide invalidation.
+    /// </summary>
+    /// <param name="key">The hash of the key.</param>
     public long Of(ulong key) =>
         floors.Raises + Volatile.Read(ref _all) + Volatile.Read(ref (_keys ?? Allocate())[(ushort)key]);
 
-    /// <param name="items">The keys that are about to change; none = all.</param>
+    /// <summary>Increments the change counters of the given keys, which invalidates their L1 objects.</summary>
+    /// <param name="items">The keys that are about to change. An empty array means all keys.</param>
     public void Raise(PeerItem[] items)
     {
         if (items.Length == 0) Interlocked.Increment(ref _all);
