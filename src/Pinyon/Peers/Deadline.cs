@@ -1,6 +1,6 @@
 namespace Pinyon.Peers;
 
-/// <summary>The moment by which a request must have its answer, on the monotonic clock.</summary>
+/// <summary>The point in time by which a request must be answered, measured on the monotonic clock.</summary>
 internal readonly struct Deadline
 {
     private static readonly TimeSpan WayBack = TimeSpan.FromMilliseconds(100);
@@ -16,7 +16,7 @@ internal readonly struct Deadline
         _length = length;
     }
 
-    /// <summary>What is left, never below zero.</summary>
+    /// <summary>The time left until the deadline, or zero if the deadline has passed.</summary>
     public TimeSpan Remaining
     {
         get
@@ -27,8 +27,8 @@ internal readonly struct Deadline
     }
 
     /// <summary>
-    /// What is left for waiting at the owner, so that a reply that says "not in time" still arrives: a tenth of the
-    /// time, at most 100 ms, is kept for the way back.
+    /// How long the key's owner may wait on behalf of the request: <see cref="Remaining"/> minus 10 percent (at most
+    /// 100 ms). The reserve gives a "timed out" reply time to reach the caller before the deadline.
     /// </summary>
     public TimeSpan Patience
     {

@@ -1,16 +1,21 @@
 namespace Pinyon.Peers;
 
-/// <summary>Another member, reached through a transport. Disposing it closes its connections.</summary>
+/// <summary>
+/// A client for sending requests to one other cluster member. Disposing the client closes its connections.
+/// </summary>
 internal interface IPeer : IDisposable
 {
-    /// <summary>Asks the member and waits for its answer, never longer than <paramref name="timeout"/>.</summary>
+    /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
     /// <exception cref="PeerException">
-    /// No usable answer; <see cref="PeerException.Failure"/> says which kind.
+    /// No valid reply arrived. <see cref="PeerException.Failure"/> gives the reason.
     /// </exception>
-    /// <exception cref="OperationCanceledException">The caller cancelled the wait.</exception>
+    /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
     ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 
-    /// <summary>Ends the calls under way as unreachable. A peer without connections has nothing to close.</summary>
+    /// <summary>
+    /// Closes the connections and fails pending requests as <see cref="PeerFailure.Unreachable"/>. The default
+    /// implementation does nothing, which suits peers that have no connections.
+    /// </summary>
     void IDisposable.Dispose()
     {
     }

@@ -2,20 +2,30 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peers;
 
-/// <summary>The receiving end: what a transport hands the requests of other members to.</summary>
+/// <summary>Handles the requests that a transport receives from other cluster members.</summary>
 internal interface IPeerHandler
 {
-    /// <summary>What this node says of itself to a member that connects.</summary>
+    /// <summary>
+    /// This node's name, run ID, clock and protocol versions, which are sent to each member that connects.
+    /// </summary>
     PeerHello Hello => PeerHello.Unknown;
 
-    /// <summary>What was cleared here, for a member that connects.</summary>
+    /// <summary>
+    /// This node's invalidation watermarks for each group. They are sent to each member that connects, so that the
+    /// member learns of clears that it missed.
+    /// </summary>
     IEnumerable<PeerFloors> Floors => [];
 
-    /// <summary>A member that connects has cleared this; it says so before its first request.</summary>
+    /// <summary>
+    /// Applies invalidation watermarks received from a connecting member, which sends them before its first request.
+    /// </summary>
     void Cleared(PeerFloors floors)
     {
     }
 
-    /// <summary>Answers from this node alone: a peer's request for a key is never sent on (R1).</summary>
+    /// <summary>
+    /// Executes a request from another member on this node and returns the reply. The request is never forwarded to a
+    /// third node.
+    /// </summary>
     ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken);
 }

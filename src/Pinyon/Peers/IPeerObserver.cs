@@ -2,27 +2,40 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peers;
 
-/// <summary>Learns how connections to a member open, and how requests to it end, before their callers.</summary>
-/// <remarks>Called by the thread that noticed; must not block or throw.</remarks>
+/// <summary>
+/// Receives notifications when a connection to a member opens and when a request to that member completes. The observer
+/// is notified before the request's caller resumes.
+/// </summary>
+/// <remarks>Methods run on the thread that detected the event, and must not block or throw.</remarks>
 internal interface IPeerObserver
 {
-    /// <summary>What this node says of itself when it connects.</summary>
+    /// <summary>
+    /// This node's name, run ID, clock and protocol versions, which are sent when connecting to the member.
+    /// </summary>
     PeerHello Hello { get; }
 
-    /// <summary>What was cleared here. The member learns it before it is asked anything.</summary>
+    /// <summary>
+    /// This node's invalidation watermarks for each group. They are sent to the member before the first request, so
+    /// that the member learns of clears that it missed.
+    /// </summary>
     IEnumerable<PeerFloors> Floors => [];
 
-    /// <summary>A connection opened, and the member has said what it is. No request was answered yet.</summary>
+    /// <summary>
+    /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
+    /// connection.
+    /// </summary>
     void Opened(PeerHello hello);
 
-    /// <summary>The member has cleared this; it says so before its first answer.</summary>
+    /// <summary>
+    /// Called with the invalidation watermarks of one group, which the member sends before its first reply.
+    /// </summary>
     void Cleared(PeerFloors floors)
     {
     }
 
-    /// <summary>The member answered.</summary>
+    /// <summary>Called when the member has replied to a request.</summary>
     void Replied(PeerReply reply);
 
-    /// <summary>There is no usable answer.</summary>
+    /// <summary>Called when a request to the member has failed without a valid reply.</summary>
     void Failed(PeerException fault);
 }

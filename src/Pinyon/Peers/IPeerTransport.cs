@@ -2,15 +2,20 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peers;
 
-/// <summary>How members reach each other. The gRPC transport of Pinyon.Peering is the one for real networks.</summary>
-/// <remarks>Its members are internal: what travels between members changes with the protocol version.</remarks>
+/// <summary>
+/// Carries requests between cluster members. The implementation for real networks is <c>PeerTransport</c> in
+/// Pinyon.Peering.
+/// </summary>
+/// <remarks>The interface's members are internal because the messages change with the protocol version.</remarks>
 internal interface IPeerTransport
 {
-    /// <summary>A way to a member, connected when it is first asked. Its user disposes it.</summary>
-    /// <param name="member">The member.</param>
-    /// <param name="observer">Learns how requests end.</param>
+    /// <summary>
+    /// Creates a client for a member. The client connects on its first request, and the caller must dispose it.
+    /// </summary>
+    /// <param name="member">The member to connect to.</param>
+    /// <param name="observer">Notified when connections open and requests complete.</param>
     internal IPeer Connect(Member member, IPeerObserver? observer = null);
 
-    /// <summary>The bound on the bytes of its messages in memory.</summary>
+    /// <summary>The limits on the memory that this transport's large messages may use.</summary>
     internal MessageBudgets Budgets => MessageBudgets.Unbounded;
 }

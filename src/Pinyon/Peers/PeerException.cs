@@ -2,24 +2,33 @@ using System.Net.Sockets;
 
 namespace Pinyon.Peers;
 
-/// <summary>A call to a peer that brought no usable answer.</summary>
-/// <param name="failure">Which kind of failure.</param>
-/// <param name="message">For people: what was tried, and what came of it.</param>
-/// <param name="inner">The transport's own error.</param>
+/// <summary>Thrown when a request to another cluster member fails without a valid reply.</summary>
+/// <param name="failure">The category of the failure.</param>
+/// <param name="message">A description of what was attempted and why it failed.</param>
+/// <param name="inner">The underlying transport error, if any.</param>
 internal sealed class PeerException(PeerFailure failure, string message, Exception? inner = null)
     : IOException(message, inner)
 {
     public PeerFailure Failure { get; } = failure;
 
-    /// <summary>The peer gave no sign of life in time, though it was asked for one.</summary>
+    /// <summary>Whether the peer failed to respond in time to a connection attempt or a keep-alive ping.</summary>
     public bool IsSilence => InnerException is TimeoutException;
 
-    /// <summary>Nothing listens at the peer's address: its process is gone, and everything that it was sent.</summary>
+    /// <summary>
+    /// Whether the connection was refused. Nothing listens at the peer's address, so its process has exited and cannot
+    /// apply any request that was sent earlier.
+    /// </summary>
     public bool IsGone => InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
-    /// <summary>No connection came about: the peer has certainly not seen the request.</summary>
+    /// <summary>
+    /// Whether the failure occurred before a connection was established, so that the peer has certainly not received
+    /// the request.
+    /// </summary>
     public bool WasNeverSent { get; init; }
 
-    /// <summary>The request was sent, and its reply could not be taken: it may have been carried out.</summary>
+    /// <summary>
+    /// Whether the request was sent and the failure occurred while receiving the reply. The peer may have executed the
+    /// request.
+    /// </summary>
     public bool WasOfReply { get; init; }
 }

@@ -1,26 +1,30 @@
 namespace Pinyon.Peers;
 
-/// <summary>Why a peer gave no usable answer.</summary>
+/// <summary>The reason why a request to another member produced no valid reply.</summary>
 internal enum PeerFailure : byte
 {
-    /// <summary>No connection, or it broke before the answer was whole.</summary>
+    /// <summary>The connection could not be established, or broke before the whole reply had arrived.</summary>
     Unreachable,
 
-    /// <summary>No answer within the call's time.</summary>
+    /// <summary>No reply arrived within the request's timeout.</summary>
     TimedOut,
 
     /// <summary>
-    /// The request was larger than this node sends, or the member refused it or had too long a reply to it. A reply
-    /// that this node does not take is <see cref="Broken"/>.
+    /// The request exceeded this node's or the member's message size limit, or the reply exceeded the member's limit. A
+    /// reply that exceeds this node's limit is reported as <see cref="Broken"/> instead.
     /// </summary>
     TooLarge,
 
-    /// <summary>An answer that is no answer: another protocol, or a fault at the receiver.</summary>
+    /// <summary>
+    /// A message was malformed, the other side speaks a different protocol, or the member failed while handling the
+    /// request.
+    /// </summary>
     Broken,
 
     /// <summary>
-    /// Not asked, because too much waits for the peer already; or this node or the peer had no room for the message in
-    /// time. Nothing was changed, unless the room was for its reply (<see cref="PeerException.WasOfReply"/>).
+    /// The request was rejected because too many requests are queued for the peer, or because either node timed out
+    /// waiting for its message budget. Nothing was changed, unless the budget was needed for the reply (see
+    /// <see cref="PeerException.WasOfReply"/>).
     /// </summary>
     Busy,
 }

@@ -1,30 +1,47 @@
 namespace Pinyon.Peers;
 
-/// <summary>What every request between members carries besides its items.</summary>
+/// <summary>
+/// The routing and timing fields that every request between members carries in addition to its items.
+/// </summary>
 /// <param name="Ring">
-/// Fingerprint of the slot table by which the sender chose the receiver (R1); 0 with a ping, which asks for no key.
+/// The ring checksum of the slot table that the sender used to choose the receiver. Zero in a ping, which concerns no
+/// key.
 /// </param>
-/// <param name="Clock">The sender's hybrid logical clock (R2).</param>
-/// <param name="Final">The receiver serves it whatever its table says, and grants nothing on it (R1). A stand-in does
-/// not check the members before it. A replicate is stricter instead: the receiver must hold or await the slot.</param>
-/// <param name="NotAfter">The clock past which a write must not be applied (R5); 0 for reads.</param>
+/// <param name="Clock">The sender's hybrid logical clock.</param>
+/// <param name="Final">
+/// Whether the receiver must serve the request without redirecting, even if its own slot table names another owner. The
+/// receiver grants no lease on such a request, and a fallback node does not check the members that precede it. For
+/// <see cref="PeerOperation.Replicate"/> the flag is stricter instead: the receiver must currently own or be importing
+/// the slot.
+/// </param>
+/// <param name="NotAfter">
+/// The write deadline: the hybrid clock value after which the write must not be applied. Zero for reads.
+/// </param>
 /// <param name="Wait">
-/// Milliseconds that the receiver may wait for loads before it answers with what it has (R10); 0 for all but them.
+/// How many milliseconds the receiver may wait for loads before it replies with the results that it has. Zero for
+/// operations that do not wait for loads.
 /// </param>
 internal readonly record struct PeerHeader(ulong Ring, ulong Clock, bool Final, ulong NotAfter, long Wait = 0)
 {
     /// <summary>
-    /// The receiver's place in the order of its items' slots, if it is asked because all members before it are down for
-    /// the sender: 1 is the first stand-in (R6). 0: it is asked as the owner.
+    /// The receiver's rank in the preference list of the items' slots. Zero means that the receiver is addressed as the
+    /// owner. One means the first fallback node, and so on: the sender considers all members of lower rank to be down.
     /// </summary>
     public int StandIn { get; init; }
 
-    /// <summary>The sender's name, if it would keep copies of what it reads; empty if not (R4).</summary>
+    /// <summary>
+    /// The sender's name if the sender wants to store the results in its near cache; otherwise empty.
+    /// </summary>
     public string Holder { get; init; } = "";
 
-    /// <summary>Whether it asks for a lease, a new one or more of the one that it has (R4).</summary>
+    /// <summary>
+    /// Whether the sender requests a new read lease, or a renewal of its current one, for its near cache.
+    /// </summary>
     public bool AsksLease { get; init; }
 
-    /// <summary>The call in the trace that it belongs to, as W3C writes a <c>traceparent</c>; null: none.</summary>
+    /// <summary>
+    /// The W3C <c>traceparent</c> value that links the request to a distributed trace, or null if the request is not
+    /// traced.
+    /// </summary>
     public string? Trace { get; init; }
 }

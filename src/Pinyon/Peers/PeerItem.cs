@@ -5,17 +5,23 @@ using Pinyon.Store;
 
 namespace Pinyon.Peers;
 
-/// <summary>One key of a request, with the value to keep if the operation stores one.</summary>
-/// <param name="Key">The key, hashed once; none with operations that concern the whole group.</param>
-/// <param name="Value">The value's bytes; empty where the operation carries none.</param>
-/// <param name="Flags">The entry's flag word, kept as it is.</param>
-/// <param name="TimeToLive">Milliseconds from the sending on; 0 = the group's own, or none (R10).</param>
+/// <summary>
+/// One key in a request to another member, together with the value and write options if the operation stores a value.
+/// </summary>
+/// <param name="Key">The key with its precomputed hash. Empty for operations on a whole group.</param>
+/// <param name="Value">The value's bytes. Empty if the operation carries no value.</param>
+/// <param name="Flags">The entry's flags, which are stored unchanged.</param>
+/// <param name="TimeToLive">
+/// The time to live in milliseconds, counted from when the request is sent. Zero selects the group's default, which may
+/// be no expiration.
+/// </param>
 /// <param name="When">
-/// What must hold of the entry in place; never <see cref="Condition.IfNewer"/>, which is the owner's business.
+/// The condition that the existing entry must satisfy. Never <see cref="Condition.IfNewer"/>, which only the owner uses
+/// internally.
 /// </param>
 /// <param name="Expected">
-/// The version that <see cref="Condition.IfVersion"/> asks for, or that the sender of a get has already. With a
-/// replicate: the sender's clock when it still had the entry.
+/// The version that <see cref="Condition.IfVersion"/> requires or, in a get, the version that the sender already has.
+/// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(
@@ -26,23 +32,29 @@ internal readonly record struct PeerItem(
     Condition When = Condition.Always,
     ulong Expected = 0)
 {
-    /// <summary>Most tags of an entry.</summary>
+    /// <summary>The maximum number of tags on one entry.</summary>
     public const int MaxTags = 16;
 
-    /// <summary>Most bytes of a tag.</summary>
+    /// <summary>The maximum length of a tag, in bytes.</summary>
     public const int MaxTagLength = 255;
 
     private readonly PeerDetail? _detail;
 
-    /// <summary>Milliseconds to live after the last touch; 0 = the group's own, or none.</summary>
+    /// <summary>
+    /// How many milliseconds the entry lives after its last access. Zero selects the group's default, which may be no
+    /// limit.
+    /// </summary>
     public long TimeToIdle { get; init; }
 
-    /// <summary>Names by which the entry can be removed together with others; default = none.</summary>
+    /// <summary>
+    /// The tags by which the entry can be invalidated together with other entries. The default value means no tags.
+    /// </summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Tags { get; init; }
 
     /// <summary>
-    /// With <see cref="PeerOperation.Replicate"/>: the entry as its owner has it. With operations for every member: the
-    /// version at or below which nothing is to be there any more. Null with all others.
+    /// For <see cref="PeerOperation.Replicate"/>, the entry's version and metadata at its owner. For operations that
+    /// are broadcast to all members, the version at or below which entries must be invalidated. Null for other
+    /// operations.
     /// </summary>
     public PeerState? State
     {
@@ -50,14 +62,16 @@ internal readonly record struct PeerItem(
         init => _detail = value;
     }
 
-    /// <summary>With <see cref="PeerOperation.Update"/>: how the entry changes.</summary>
+    /// <summary>The change to apply, if the operation is <see cref="PeerOperation.Update"/>; otherwise null.</summary>
     public PeerUpdate? Update
     {
         get => _detail as PeerUpdate;
         init => _detail = value;
     }
 
-    /// <summary>With <see cref="PeerOperation.Scan"/>: which part of the keys.</summary>
+    /// <summary>
+    /// The cursor and filter of the scan, if the operation is <see cref="PeerOperation.Scan"/>; otherwise null.
+    /// </summary>
     public PeerScan? Scan
     {
         get => _detail as PeerScan;
@@ -65,14 +79,17 @@ internal readonly record struct PeerItem(
     }
 
     /// <summary>
-    /// A long value that is being received, in the place of its bytes. Only of a request with one item.
+    /// A large value that is streamed instead of being held in <see cref="Value"/>. Only a request with a single item
+    /// can have a stream.
     /// </summary>
     public ValueStream? Stream { get; init; }
 
-    /// <summary>Bytes of its value.</summary>
+    /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 
-    /// <summary>The key will be read more than most. With a get: the sender wants a copy for its first level.
+    /// <summary>
+    /// Whether the key is expected to be read frequently. In a get, the flag means that the sender wants to store the
+    /// entry in its L1 cache.
     /// </summary>
     public bool IsHot { get; init; }
 }

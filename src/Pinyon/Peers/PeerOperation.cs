@@ -2,94 +2,120 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peers;
 
-/// <summary>What one member may ask of another.</summary>
+/// <summary>
+/// The operations that one cluster member can request from another. The numeric values are part of the wire format.
+/// </summary>
 internal enum PeerOperation : byte
 {
-    /// <summary>Looks up, and loads nothing: what would have to be loaded is not found.</summary>
+    /// <summary>Looks up keys without calling the loader. A key that is not cached is reported as not found.</summary>
     Get,
 
-    /// <summary>Looks up, and loads what is not there; may wait as long as the header allows.</summary>
+    /// <summary>
+    /// Looks up keys and loads the missing ones, waiting for the loads for up to <see cref="PeerHeader.Wait"/>
+    /// milliseconds.
+    /// </summary>
     Load,
 
-    /// <summary>Keeps a value if its condition holds.</summary>
+    /// <summary>Stores a value if the item's condition holds.</summary>
     Set,
 
-    /// <summary>Removes an entry if its condition holds.</summary>
+    /// <summary>Removes an entry if the item's condition holds.</summary>
     Delete,
 
-    /// <summary>Drops all entries of the group here; sent to every member. The one item has no key.</summary>
+    /// <summary>
+    /// Invalidates all of the group's entries on the receiver. Broadcast to every member, with a single item that has
+    /// no key.
+    /// </summary>
     Clear,
 
-    /// <summary>Drops the entries here that have a tag; sent to every member. The keys of the items are tags.</summary>
+    /// <summary>
+    /// Invalidates the receiver's entries that have one of the given tags. Broadcast to every member. Each item's key
+    /// is a tag.
+    /// </summary>
     RemoveTag,
 
-    /// <summary>Tells of a key's entry all but the value; loads nothing.</summary>
+    /// <summary>Returns an entry's metadata without its value, for diagnostics. Does not call the loader.</summary>
     Explain,
 
     /// <summary>
-    /// The owner tells a holder to end its copies of these keys, or all of the group's if it names none (R4).
+    /// Sent by an owner to a lease holder to invalidate the near-cache entries for the given keys, or for the whole
+    /// group if the request has no keys.
     /// </summary>
     Revoke,
 
     /// <summary>
-    /// The owner hands a replica its entries, each with its version; what the replica has wins if it is higher (R9).
+    /// Sends entries with their versions from an owner to a replica. If the replica already has a higher version of an
+    /// entry, it retains that version.
     /// </summary>
     Replicate,
 
-    /// <summary>A holder asks for more of its lease; no keys, and the group does not matter (R4).</summary>
+    /// <summary>
+    /// Renews the read lease that lets the sender serve entries from its near cache. The request has no items, and its
+    /// group is ignored.
+    /// </summary>
     Renew,
 
     /// <summary>
-    /// Reads an entry, changes it and writes it in one step at its owner; <see cref="PeerUpdate"/> says how. One item.
+    /// Atomically reads, modifies and writes one entry at its owner. The single item's <see cref="PeerUpdate"/>
+    /// describes the change.
     /// </summary>
     Update,
 
-    /// <summary>Touches an entry, which renews its time to idle, and tells all but the value; loads nothing.</summary>
+    /// <summary>
+    /// Resets an entry's idle timer and returns its metadata without the value. Does not call the loader.
+    /// </summary>
     Touch,
 
     /// <summary>
-    /// Lists or counts a part of the keys that the receiver owns, as <see cref="PeerScan"/> says. One item, without a
-    /// key; <see cref="PeerStatus.Moved"/> is no answer to it.
+    /// Lists or counts one page of the keys that the receiver owns. The single item has a <see cref="PeerScan"/> and no
+    /// key. The result is never <see cref="PeerStatus.Moved"/>.
     /// </summary>
     Scan,
 
     /// <summary>
-    /// A member asks for the slots that it shall own, and learns which of them the receiver has (R7). One item,
-    /// which <c>SlotTake</c> describes.
+    /// Sent by a member that wants to import the slots assigned to it. The reply lists which of those slots the
+    /// receiver currently owns. The single item is an encoded <c>SlotTake</c>.
     /// </summary>
     Take,
 
     /// <summary>
-    /// The sender offers slots to the receiver, or gives them when it has all that is in them (R7). One item,
-    /// which <c>SlotGive</c> describes. A receiver that is leaving takes nothing, and answers "not found".
+    /// Offers slots to the receiver or, once the receiver has all their entries, transfers their ownership. The single
+    /// item is an encoded <c>SlotGive</c>. A receiver that is leaving the cluster declines with
+    /// <see cref="PeerStatus.NotFound"/>.
     /// </summary>
     Give,
 
     /// <summary>
-    /// Hands a message to the subscribers of a channel; sent to every member, and the group does not matter. One item:
-    /// its key is the channel, its value the message.
+    /// Delivers a message to the receiver's subscribers of a channel. Broadcast to every member; the group is ignored.
+    /// The single item's key is the channel, and its value is the message.
     /// </summary>
     Publish,
 
     /// <summary>
-    /// Asks for the right to load a key, and waits for it as long as the header allows. One item, which expects the
-    /// version that is of no use to the sender. "Found": there is another one now; "not found": ask again.
+    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.Wait"/> milliseconds. The single
+    /// item's <see cref="PeerItem.Expected"/> is the version that the sender cannot use. <see cref="PeerStatus.Found"/>
+    /// means that a different version is now cached, and <see cref="PeerStatus.NotFound"/> means that the sender should
+    /// retry.
     /// </summary>
     Claim,
 
     /// <summary>
-    /// The sender still loads. One item, which expects its ticket. "Found": it has overstayed, and may still deliver;
-    /// "not found": the right has ended.
+    /// Renews a load lease while the sender's factory is running. The single item carries the lease token in
+    /// <see cref="PeerItem.Expected"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but
+    /// may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
     /// </summary>
     Extend,
 
     /// <summary>
-    /// The sender will deliver nothing. One item with its tags, which expects its ticket. "Found": nothing has
-    /// overtaken the load.
+    /// Releases a load lease without storing a value. The single item carries the entry's tags, and the lease token in
+    /// <see cref="PeerItem.Expected"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation occurred
+    /// during the load.
     /// </summary>
     Release,
 
-    /// <summary>Keeps what the sender has loaded, unless its right has ended. One item, which expects its ticket.
+    /// <summary>
+    /// Stores the value that the sender has loaded, provided that its load lease is still valid. The single item
+    /// carries the lease token in <see cref="PeerItem.Expected"/>.
     /// </summary>
     Deliver,
 }

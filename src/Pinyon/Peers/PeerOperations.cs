@@ -4,7 +4,10 @@ using static Pinyon.Peers.PeerStatus;
 
 namespace Pinyon.Peers;
 
-/// <summary>What is true of each operation, in one table, and what may be answered to it, in another.</summary>
+/// <summary>
+/// Lookup tables that give the traits of each <see cref="PeerOperation"/> and the result statuses that are valid for
+/// it.
+/// </summary>
 internal static class PeerOperations
 {
     private static readonly Traits[] Table = TableOf(
@@ -29,7 +32,8 @@ internal static class PeerOperations
         (PeerOperation.Give, Traits.Urgent),
         (PeerOperation.Publish, Traits.ForEveryMember));
 
-    // What the receiver may answer to an item of each. Busy and NotSent come with replies that carry values.
+    // For each operation, a bit mask of the statuses that the receiver may return for an item. Operations whose replies
+    // carry values can also return Busy or NotSent.
     private static readonly int[] Answers = AnswersOf(
         (PeerOperation.Get, Of(Found, Unchanged, NotFound, NotSent, Busy)),
         (PeerOperation.Load, Of(Found, NotFound, LoadFailed, NotSent, Busy, TimedOut)),
@@ -59,7 +63,7 @@ internal static class PeerOperations
     /// <inheritdoc cref="Traits.Writes"/>
     public static bool IsWrite(this PeerOperation operation) => operation.Is(Traits.Writes);
 
-    /// <summary>Whether the sender may keep copies of what it reads (R4).</summary>
+    /// <summary>Returns whether the sender may store the operation's results in its near cache.</summary>
     public static bool MayBeCopied(this PeerOperation operation) =>
         operation is PeerOperation.Get or PeerOperation.Load;
 
@@ -78,15 +82,21 @@ internal static class PeerOperations
     /// <inheritdoc cref="Traits.WaitsForLoads"/>
     public static bool WaitsForLoads(this PeerOperation operation) => operation.Is(Traits.WaitsForLoads);
 
-    /// <summary>Whether it asks for the right to load, keeps it or gives it back.</summary>
+    /// <summary>Returns whether the operation acquires, renews or releases a load lease.</summary>
     public static bool IsOfRight(this PeerOperation operation) =>
         operation is PeerOperation.Claim or PeerOperation.Extend or PeerOperation.Release;
 
-    /// <summary>Whether what a write does depends on the entry in place.</summary>
+    /// <summary>
+    /// Returns whether the outcome of a write depends on the existing entry, as it does for updates and conditional
+    /// writes.
+    /// </summary>
     public static bool DependsOnEntry(this PeerOperation operation, in PeerItem item) =>
         operation is PeerOperation.Update || (item.When is not Condition.Always && operation.IsWrite());
 
-    /// <summary>Whether a result says that the key was written, or removed, or that its absence was noted.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="status"/> means that a write took effect: the key was stored, updated or
+    /// deleted. A delete of a missing key also counts.
+    /// </summary>
     public static bool IsApplied(this PeerOperation operation, PeerStatus status) => operation switch
     {
         PeerOperation.Set or PeerOperation.Replicate => status is PeerStatus.Stored,
@@ -95,7 +105,10 @@ internal static class PeerOperations
         _ => false,
     };
 
-    /// <summary>Whether a status is an answer to an item at all: what else a member says is not believed.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="status"/> is a valid result for this operation and item. Callers do not trust a
+    /// reply with any other status.
+    /// </summary>
     public static bool IsAnswer(this PeerOperation operation, in PeerItem item, PeerStatus status) => status switch
     {
         ConditionFailed => operation.CanAnswer(status) && HasCondition(operation, item),
@@ -108,7 +121,7 @@ internal static class PeerOperations
     private static bool CanAnswer(this PeerOperation operation, PeerStatus status) =>
         (Answers[(int)operation] & (1 << (int)status)) != 0;
 
-    // The condition of a replicate is its version.
+    // Replicate is always conditional: it applies only if its version is higher than the replica's.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) => operation is PeerOperation.Replicate
         || item.When is not Condition.Always || item.Update is { Kind: PeerUpdateKind.Persist };
 
@@ -117,7 +130,7 @@ internal static class PeerOperations
         var table = new int[Enum.GetValues<PeerOperation>().Length];
         foreach ((PeerOperation operation, int answers) in rows)
         {
-            // Any group may be unknown; a key's owner may be another member.
+            // Every operation can return NoSuchGroup, and every operation addressed to a key's owner can return Moved.
             table[(int)operation] = answers | Of(NoSuchGroup) | (operation.IsForOwner() ? Of(Moved) : 0);
         }
 
@@ -146,27 +159,37 @@ internal static class PeerOperations
     {
         None = 0,
 
-        /// <summary>It returns entries, or all but their values.</summary>
+        /// <summary>The operation returns entries or their metadata.</summary>
         Reads = 1 << 0,
 
-        /// <summary>It changes entries: it carries a limit after which it must not be applied (R5).</summary>
+        /// <summary>
+        /// The operation modifies entries, so its request carries a write deadline (<see cref="PeerHeader.NotAfter"/>).
+        /// </summary>
         Writes = 1 << 1,
 
         /// <summary>
-        /// It is for the owner of the key; any other member answers <see cref="PeerStatus.Moved"/> (R1).
+        /// The operation is addressed to the key's owner. Any other member replies <see cref="PeerStatus.Moved"/>.
         /// </summary>
         ForOwner = 1 << 2,
 
-        /// <summary>It is sent to every member.</summary>
+        /// <summary>The operation is broadcast to every member.</summary>
         ForEveryMember = 1 << 3,
 
-        /// <summary>Its replies carry values or keys, which the message budget counts.</summary>
+        /// <summary>
+        /// The operation's replies carry values or keys, so they can be large and count against the message budget.
+        /// </summary>
         HasLongReplies = 1 << 4,
 
-        /// <summary>Its request takes nothing of the message budget, because it frees some by completing.</summary>
+        /// <summary>
+        /// The operation bypasses the message budget, because requests that hold budget may be waiting for it to
+        /// complete.
+        /// </summary>
         Urgent = 1 << 5,
 
-        /// <summary>It waits for an origin as long as its header allows, and its sender may cancel that.</summary>
+        /// <summary>
+        /// The operation may wait for a load for up to <see cref="PeerHeader.Wait"/> milliseconds, and the sender can
+        /// cancel the wait.
+        /// </summary>
         WaitsForLoads = 1 << 6,
     }
 }

@@ -2,13 +2,20 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peers;
 
-/// <summary>A member's answer to one request: its own ring and clock, and a result for each item, in order.</summary>
-/// <param name="Ring">Fingerprint of the receiver's slot table (R1); 0 = it has not joined yet (R6).</param>
-/// <param name="Clock">The receiver's hybrid logical clock (R2).</param>
-/// <param name="Results">As many as the request had items.</param>
-/// <param name="Lease">The number of the lease that copies in the results belong to; 0 = there is none (R4).</param>
+/// <summary>
+/// A member's reply to one request: the member's ring checksum and clock, and one result for each item.
+/// </summary>
+/// <param name="Ring">
+/// The ring checksum of the replying member's slot table, or zero if that member has not joined the cluster yet.
+/// </param>
+/// <param name="Clock">The replying member's hybrid logical clock.</param>
+/// <param name="Results">One result for each item of the request, in the same order.</param>
+/// <param name="Lease">
+/// The ID of the read lease under which the results may be stored in the near cache, or zero if there is none.
+/// </param>
 /// <param name="LeaseTime">
-/// For how many milliseconds the lease is granted, counted from the sending of the request; 0 = it is not renewed.
+/// The duration of the read lease in milliseconds, counted from when the request was sent. Zero means that the lease
+/// was not renewed.
 /// </param>
 internal sealed record PeerReply(
     ulong Ring,
@@ -17,31 +24,42 @@ internal sealed record PeerReply(
     ulong Lease = 0,
     long LeaseTime = 0) : IDisposable
 {
-    /// <summary>At its sender: the bytes of the message budget that its values have taken.</summary>
+    /// <summary>
+    /// The bytes of the message budget that are reserved for this reply's values. Set only on the node that sends the
+    /// reply.
+    /// </summary>
     public BudgetShare Share { get; init; } = BudgetShare.None;
 
     /// <summary>
-    /// At its sender: the threads that loaded its values, if any were loaded. The reply comes on one of them, which may
-    /// have more loads to run, so replies can be sent together.
+    /// The scheduler whose threads loaded this reply's values, or null if nothing was loaded. Set only on the node that
+    /// sends the reply. The reply completes on one of those threads, which may have more loads queued, so the transport
+    /// can coalesce several replies into one write.
     /// </summary>
     public TaskScheduler? Threads { get; init; }
 
-    /// <summary>Whether the receiver has asked the other members for its slots; before, it cannot answer for any.
+    /// <summary>
+    /// Whether the replying member has joined the cluster, which means that it has requested its slots from the other
+    /// members. Until then the member cannot serve any slot.
     /// </summary>
     public bool HasJoined => Ring != 0;
 
-    /// <summary>Whether its first value is read in pieces.</summary>
+    /// <summary>Whether the first result's value is a stream rather than bytes in memory.</summary>
     public bool IsStreamed => Results.Length > 0 && Results[0].Stream is not null;
 
-    /// <summary>Reads the first value to its end, for a caller that wants its bytes.</summary>
-    /// <exception cref="PeerException">The rest of it cannot be had.</exception>
+    /// <summary>
+    /// Reads the first result's streamed value into memory, and returns a copy of the reply that contains the bytes.
+    /// </summary>
+    /// <exception cref="PeerException">The rest of the value could not be received.</exception>
     public async ValueTask<PeerReply> ReadToEndAsync(CancellationToken cancellationToken)
     {
         PeerResult first = await Results[0].ReadToEndAsync(cancellationToken);
         return this with { Results = [first, .. Results.Skip(1)] };
     }
 
-    /// <summary>It was sent, or is no longer wanted.</summary>
+    /// <summary>
+    /// Releases the reply's message budget and closes its value stream. Call this after the reply has been sent or
+    /// discarded.
+    /// </summary>
     public void Dispose()
     {
         Share.Dispose();

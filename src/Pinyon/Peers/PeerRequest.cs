@@ -1,10 +1,10 @@
 namespace Pinyon.Peers;
 
-/// <summary>One operation on any number of keys of one group, all sent to one member.</summary>
-/// <param name="Operation">What to do with each item.</param>
-/// <param name="Group">The group that the keys belong to.</param>
-/// <param name="Header">Ring, clock and limits of the call.</param>
-/// <param name="Items">The keys; results come back in the same order.</param>
+/// <summary>A request to one member to run one operation on any number of keys of one group.</summary>
+/// <param name="Operation">The operation to run on each item.</param>
+/// <param name="Group">The name of the group that the keys belong to.</param>
+/// <param name="Header">The sender's ring checksum and clock, and the request's time limits.</param>
+/// <param name="Items">The keys and their values. Results are returned in the same order.</param>
 internal sealed record PeerRequest(
     PeerOperation Operation,
     string Group,
@@ -12,12 +12,15 @@ internal sealed record PeerRequest(
     PeerItem[] Items)
 {
     /// <summary>
-    /// How often what has a limit may come late. Each refusal moves the limit, so two do unless clocks are set.
+    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.Late"/> before the sender
+    /// stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two attempts suffice
+    /// unless a system clock is being adjusted.
     /// </summary>
     public const int MaxLate = 4;
 
     /// <summary>
-    /// At its receiver: how long its reply may wait for the message budget. Set by the transport that read it.
+    /// How long the receiver may wait for the message budget when it builds the reply. Set by the transport that
+    /// received the request.
     /// </summary>
     public TimeSpan Patience { get; set; }
 }

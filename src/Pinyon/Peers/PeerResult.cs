@@ -2,18 +2,23 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peers;
 
-/// <summary>The answer to one item of a request.</summary>
-/// <param name="Status">What became of the item.</param>
+/// <summary>The result for one item of a request to another member.</summary>
+/// <param name="Status">The outcome of the operation for this item.</param>
 /// <param name="Value">
-/// The value of an entry that a get found, or that an update returns; the message of a loader that failed.
+/// The value that a read found or an update returned. For <see cref="PeerStatus.LoadFailed"/>, the loader's error
+/// message.
 /// </param>
-/// <param name="Flags">Its flag word.</param>
+/// <param name="Flags">The entry's flags.</param>
 /// <param name="Version">
-/// The version that is in force at the owner, or that the write was given; 0 = no version. With
-/// <see cref="PeerStatus.Late"/>: the one that it would have been given, by its owner's clock.
+/// The entry's current version at the owner, or the version assigned to the write; zero if there is none. For
+/// <see cref="PeerStatus.Late"/>, the version that the owner's clock would have assigned.
 /// </param>
-/// <param name="TimeToLive">Milliseconds that remain to the entry; 0 = it does not expire (R10).</param>
-/// <param name="Owner">With <see cref="PeerStatus.Moved"/>: the owner by the receiver's own table.</param>
+/// <param name="TimeToLive">
+/// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.
+/// </param>
+/// <param name="Owner">
+/// For <see cref="PeerStatus.Moved"/>, the key's owner according to the replying member's slot table.
+/// </param>
 internal readonly record struct PeerResult(
     PeerStatus Status,
     ReadOnlyMemory<byte> Value = default,
@@ -22,50 +27,69 @@ internal readonly record struct PeerResult(
     long TimeToLive = 0,
     Member? Owner = null)
 {
-    /// <summary>In the flags of <see cref="PeerStatus.Moved"/>, beside the place of a stand-in: the members before it
-    /// are down or leaving, so the request to it is final (R6).</summary>
+    /// <summary>
+    /// A bit in the <see cref="Flags"/> of a <see cref="PeerStatus.Moved"/> result that redirects to a fallback node;
+    /// the lower bits hold that node's rank. The bit means that all members of lower rank are down or leaving, so the
+    /// redirected request must set <see cref="PeerHeader.Final"/>.
+    /// </summary>
     public const uint FinalStandIn = 0x100;
 
-    /// <summary>A value above this length is sent in pieces, from where it lies.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a value that is copied into a message. A larger value is streamed in chunks
+    /// directly from where it is stored.
+    /// </summary>
     public const int LongestInMemory = 64 << 10;
 
     private readonly PeerDetail? _detail;
 
-    /// <summary>Answers <see cref="PeerOperation.Explain"/>: the key is among the hottest of its owner.</summary>
+    /// <summary>
+    /// Whether the key is among the most frequently read keys of its owner. Set in results of
+    /// <see cref="PeerOperation.Explain"/>.
+    /// </summary>
     public bool IsHot { get; init; }
 
-    /// <summary>A clear has left the entry only for the fail-safe of first levels.</summary>
+    /// <summary>
+    /// Whether a clear has invalidated the entry, so that an L1 cache may use it only as a fail-safe value.
+    /// </summary>
     public bool IsExpired { get; init; }
 
     /// <summary>
-    /// Milliseconds, from the sending of the request on, that a copy may be kept under the lease; 0 = none (R4).
+    /// How many milliseconds the caller may serve this entry from its near cache under the read lease, counted from
+    /// when the request was sent. Zero means that the entry must not be stored in the near cache.
     /// </summary>
     public long CopyFor { get; init; }
 
     /// <summary>
-    /// A long value, in the place of its bytes; to be disposed. At most one result of a reply has one, the first.
+    /// A large value that is streamed instead of being held in <see cref="Value"/>. The recipient must dispose the
+    /// stream. Only the first result of a reply can have one.
     /// </summary>
     public ValueStream? Stream { get; init; }
 
-    /// <summary>Bytes of its value.</summary>
+    /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 
-    /// <summary>Answers <see cref="PeerOperation.Touch"/> and <see cref="PeerOperation.Update"/>.</summary>
+    /// <summary>
+    /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
+    /// <see cref="PeerOperation.Update"/>; otherwise null.
+    /// </summary>
     public PeerFacts? Facts
     {
         get => _detail as PeerFacts;
         init => _detail = value;
     }
 
-    /// <summary>Answers <see cref="PeerOperation.Scan"/>.</summary>
+    /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
     public PeerPage? Page
     {
         get => _detail as PeerPage;
         init => _detail = value;
     }
 
-    /// <summary>Reads a value that is a stream to its end, for a caller that wants its bytes.</summary>
-    /// <exception cref="PeerException">The rest of it cannot be had.</exception>
+    /// <summary>
+    /// Reads <see cref="Stream"/> into memory, and returns a copy of the result that has the bytes in
+    /// <see cref="Value"/>.
+    /// </summary>
+    /// <exception cref="PeerException">The rest of the value could not be received.</exception>
     public async ValueTask<PeerResult> ReadToEndAsync(CancellationToken cancellationToken)
     {
         await using ValueStream stream = Stream!;

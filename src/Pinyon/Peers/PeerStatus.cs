@@ -1,71 +1,88 @@
 namespace Pinyon.Peers;
 
-/// <summary>The outcome of one item of a request at the member that was asked.</summary>
+/// <summary>
+/// The outcome of one item of a request to another member. The numeric values are part of the wire format.
+/// </summary>
 internal enum PeerStatus : byte
 {
-    /// <summary>A get found the entry; a delete removed one; an update changed one.</summary>
+    /// <summary>The entry existed: a read returned it, a delete removed it, or an update changed it.</summary>
     Found,
 
-    /// <summary>There was no entry to return, to remove or to change.</summary>
+    /// <summary>There was no entry to return, remove or update.</summary>
     NotFound,
 
-    /// <summary>The value was kept; with an update: there was no entry before.</summary>
+    /// <summary>
+    /// The value was stored. For an update, this status also means that the entry did not exist before.
+    /// </summary>
     Stored,
 
     /// <summary>
-    /// The receiver does not own the key and touched nothing; the result names the owner it knows (R1).
+    /// The receiver does not own the key and changed nothing. <see cref="PeerResult.Owner"/> names the member to
+    /// redirect to.
     /// </summary>
     Moved,
 
     /// <summary>
-    /// The write came after its own deadline, or with a version more than a day ahead (R2), and changed nothing; the
-    /// version tells by which clock (R5).
+    /// The write was not applied because it arrived after its deadline, or because its version is more than a day ahead
+    /// of the receiver's clock. <see cref="PeerResult.Version"/> holds the receiver's clock.
     /// </summary>
     Late,
 
-    /// <summary>Larger than the owner's store can hold.</summary>
+    /// <summary>The entry is too large for the owner's store.</summary>
     TooLarge,
 
-    /// <summary>The owner has no group of that name.</summary>
+    /// <summary>The receiver has no group with the requested name.</summary>
     NoSuchGroup,
 
     /// <summary>
-    /// The reply was full of other items' values; ask for this item again. Never the first result.
+    /// The values of earlier items filled the reply, so the caller must request this item again. Never the status of
+    /// the first result.
     /// </summary>
     NotSent,
 
     /// <summary>
-    /// The loader failed; the value is its message in UTF-8. Final: no other member is asked to load.
+    /// The loader failed, and <see cref="PeerResult.Value"/> holds its error message in UTF-8. The caller does not
+    /// retry the load on another member.
     /// </summary>
     LoadFailed,
 
-    /// <summary>The condition did not hold and nothing changed; the version is the one in force, 0 = absent.</summary>
+    /// <summary>
+    /// The write's condition did not hold, so nothing changed. <see cref="PeerResult.Version"/> is the entry's current
+    /// version, or zero if there is no entry.
+    /// </summary>
     ConditionFailed,
 
     /// <summary>
-    /// All of the group's concurrent loads were in use, or the message budget was, until the request had waited long
-    /// enough.
+    /// The request timed out while waiting for the group's limit on concurrent loads, or for the message budget.
     /// </summary>
     Busy,
 
-    /// <summary>The load did not end before the request had waited long enough.</summary>
+    /// <summary>The load did not complete within the time that the request was allowed to wait.</summary>
     TimedOut,
 
-    /// <summary>The value to add to is not a decimal integer of 64 bits; nothing changed.</summary>
+    /// <summary>
+    /// An increment failed because the stored value is not a 64-bit decimal integer. Nothing changed.
+    /// </summary>
     NotANumber,
 
-    /// <summary>The sum would not fit 64 bits; nothing changed.</summary>
+    /// <summary>An increment failed because the sum would overflow a 64-bit integer. Nothing changed.</summary>
     Overflow,
 
     /// <summary>
-    /// The receiver stands in for the key's owner and must not write this in its place: it reaches a member before it,
-    /// or the write depends on the entry, which it may not have. Nothing changed (R6).
+    /// The receiver is a fallback node for the key and rejected the write, either because it can reach a member that
+    /// precedes it in the preference list, or because the write depends on an existing entry that the receiver may not
+    /// have. Nothing changed.
     /// </summary>
     Refused,
 
-    /// <summary>The entry has the version and the flags that a get expects, so its value is not sent.</summary>
+    /// <summary>
+    /// The entry still has the version and flags that the sender of the get already knows, so the value is omitted.
+    /// </summary>
     Unchanged,
 
-    /// <summary>The sender may load the key. The version is its ticket; the flags are <c>RightMarks</c>.</summary>
+    /// <summary>
+    /// The sender has acquired the load lease and may load the key. <see cref="PeerResult.Version"/> is the lease
+    /// token, and <see cref="PeerResult.Flags"/> holds <c>RightMarks</c>.
+    /// </summary>
     Granted,
 }

@@ -1,6 +1,6 @@
 namespace Pinyon.Peers.Batches;
 
-/// <summary>The items of a request that go to one target in one call.</summary>
-/// <param name="Target">Where they go.</param>
-/// <param name="Places">Their places in the request.</param>
+/// <summary>The subset of a request's items that is sent to one target in a single call.</summary>
+/// <param name="Target">The destination of the batch.</param>
+/// <param name="Places">The indexes of the batch's items in the original request.</param>
 internal sealed record Batch<TTarget>(TTarget Target, List<int> Places);

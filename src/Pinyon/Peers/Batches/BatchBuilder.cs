@@ -2,15 +2,20 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Peers.Batches;
 
-/// <summary>Sorts the items of a request by target: one batch for each, or several if one call would be too large.
+/// <summary>
+/// Groups the items of a request into batches by target. A target gets several batches if a single call would have too
+/// many items or bytes.
 /// </summary>
 internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     where TTarget : notnull
 {
-    /// <summary>Most items of one call; peers accept more.</summary>
+    /// <summary>The maximum number of items in one batch, well below the number that peers accept.</summary>
     private const int MaxItems = 50_000;
 
-    /// <summary>Bytes after which a call is full; one item more is always less than what peers accept.</summary>
+    /// <summary>
+    /// The size in bytes at which a batch is closed. The last item may exceed this size, but the batch always stays
+    /// within the message size that peers accept.
+    /// </summary>
     private const long MaxBytes = 4 << 20;
 
     private readonly Dictionary<TTarget, (Batch<TTarget> Batch, long Bytes)> _open = [];
@@ -30,6 +35,6 @@ internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
         open.Bytes += items[place].Key.Bytes.Length + items[place].Value.Length;
     }
 
-    /// <summary>The batches, in the order in which their first items came.</summary>
+    /// <summary>Returns the batches, ordered by when their first item was added.</summary>
     public List<Batch<TTarget>> Build() => _batches;
 }

@@ -1,19 +1,21 @@
 namespace Pinyon.Peers.Batches;
 
-/// <summary>Divides the work on a request of many items into turns.</summary>
+/// <summary>Lets a loop over the items of a large request yield its thread after every 256 items.</summary>
 /// <remarks>
-/// A member may ask for 100,000 items at once. Between two turns the thread is free for others, among them the lane
-/// that reads whether the member is still there; if it has left, the work ends.
+/// One request can have 100,000 items. Yielding frees the thread for other work, including reading the peer connection,
+/// which detects that the caller has cancelled or disconnected. The loop can then stop early.
 /// </remarks>
 internal static class ItemTurns
 {
     private const int Length = 256;
 
-    /// <summary>Whether a turn is over after the item at a place.</summary>
+    /// <summary>
+    /// Returns whether the loop should yield after processing the item at index <paramref name="place"/>.
+    /// </summary>
     public static bool EndsAt(int place) => place % Length == Length - 1;
 
-    /// <summary>Lets others in between.</summary>
-    /// <returns>Whether the caller has left.</returns>
+    /// <summary>Yields the thread to other queued work.</summary>
+    /// <returns>True if the request has been cancelled.</returns>
     public static async ValueTask<bool> NextAsync(CancellationToken cancellationToken)
     {
         await Task.Yield();

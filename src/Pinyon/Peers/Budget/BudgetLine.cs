@@ -1,24 +1,34 @@
 namespace Pinyon.Peers.Budget;
 
-/// <summary>How many bytes of a budget are taken, and which messages wait for some: first come, first served.</summary>
-/// <remarks>Not thread-safe; it knows no clock and wakes no waiter.</remarks>
-/// <param name="capacity">Bytes that may be taken together; a single message may take more.</param>
+/// <summary>
+/// Tracks the reserved bytes of a <see cref="MessageBudget"/> and the first-in, first-out queue of messages that wait
+/// for bytes.
+/// </summary>
+/// <remarks>
+/// Not thread-safe. This class only does the accounting; its caller handles timeouts and wakes the waiters.
+/// </remarks>
+/// <param name="capacity">
+/// The maximum total of reserved bytes. A single message may exceed it when nothing else is reserved.
+/// </param>
 internal sealed class BudgetLine(long capacity)
 {
-    // No message overtakes another. A small one behind a large one waits although it would fit, because the large one
-    // would wait for ever behind small ones that keep coming. When the first one leaves, the next may fit at once.
+    // The queue is strictly ordered. A small message waits behind a large one even if it would fit, because a steady
+    // stream of small messages would otherwise starve the large one. When the first waiter is removed, the next one may
+    // fit immediately.
 
     private readonly LinkedList<BudgetWaiter> _waiting = [];
 
-    /// <summary>Bytes that are taken now.</summary>
+    /// <summary>The number of bytes that are currently reserved.</summary>
     public long Taken { get; private set; }
 
-    /// <summary>The most bytes that were taken at once.</summary>
+    /// <summary>The highest number of bytes that have been reserved at one time.</summary>
     public long Most { get; private set; }
 
     public int Waiting => _waiting.Count;
 
-    /// <summary>Takes bytes at once, unless they do not fit or another message already waits.</summary>
+    /// <summary>
+    /// Reserves bytes without waiting. Returns false if the bytes do not fit or another message is already queued.
+    /// </summary>
     public bool TryTake(long bytes)
     {
         if (_waiting.Count > 0 || !Fits(bytes)) return false;
@@ -28,7 +38,8 @@ internal sealed class BudgetLine(long capacity)
 
     public void Join(BudgetWaiter waiter) => _waiting.AddLast(waiter.Node);
 
-    /// <returns>False: it was admitted already.</returns>
+    /// <summary>Removes a waiter from the queue.</summary>
+    /// <returns>False if the waiter has already been admitted.</returns>
     public bool Leave(BudgetWaiter waiter)
     {
         if (waiter.Node.List is null) return false;
@@ -38,7 +49,9 @@ internal sealed class BudgetLine(long capacity)
 
     public void GiveBack(long bytes) => Taken -= bytes;
 
-    /// <summary>Takes the bytes of the first waiter if they fit; null if there is none, or they do not.</summary>
+    /// <summary>
+    /// Dequeues the first waiter and reserves its bytes. Returns null if the queue is empty or the bytes do not fit.
+    /// </summary>
     public BudgetWaiter? Admit()
     {
         if (_waiting.First?.Value is not { } first || !Fits(first.Bytes)) return null;

@@ -1,6 +1,9 @@
 namespace Pinyon.Peers.Budget;
 
-/// <summary>Bytes of a budget that a message has taken. Disposing it returns them, once.</summary>
+/// <summary>
+/// The bytes that one message has reserved in a <see cref="MessageBudget"/>. Disposing the reservation releases the
+/// bytes; disposing it again has no effect.
+/// </summary>
 internal sealed class BudgetShare : IDisposable
 {
     private readonly MessageBudget? _budget;
@@ -14,34 +17,36 @@ internal sealed class BudgetShare : IDisposable
         Place = new LinkedListNode<BudgetShare>(this);
     }
 
-    /// <summary>The share of a message that is too small to be counted.</summary>
+    /// <summary>An empty reservation, for messages that are too small to count against a budget.</summary>
     public static BudgetShare None { get; } = new(budget: null, bytes: 0);
 
-    /// <summary>Its place among those that stand still; of the budget.</summary>
+    /// <summary>
+    /// This reservation's node in the budget's list of stalled transfers. Used only by <see cref="MessageBudget"/>.
+    /// </summary>
     public LinkedListNode<BudgetShare> Place { get; }
 
-    /// <summary>Since when it stands still; of the budget.</summary>
+    /// <summary>The timestamp at which the transfer stalled. Used only by <see cref="MessageBudget"/>.</summary>
     public long StandsSince { get; set; }
 
     /// <summary>
-    /// Says that the message cannot move on before the other side has read or sent the next bytes. If that
-    /// takes long while others wait for the budget, the message is given up.
+    /// Marks the transfer as stalled until the other side reads or sends more bytes. If the stall lasts too long while
+    /// other messages wait for the budget, the budget aborts the transfer.
     /// </summary>
-    /// <param name="giveUp">Ends the message, soon; called once at most, on any thread.</param>
+    /// <param name="giveUp">Starts aborting the transfer. Called at most once, on any thread.</param>
     public void StandStill(Action giveUp)
     {
         if (_budget is null) return;
         Volatile.Write(ref _giveUp, giveUp);
         _budget.Add(this);
-        if (Interlocked.Read(ref _bytes) == 0) MoveOn();   // disposed since
+        if (Interlocked.Read(ref _bytes) == 0) MoveOn(); // The reservation was disposed concurrently.
     }
 
-    /// <summary>Says that the message moves on.</summary>
+    /// <summary>Marks the transfer as making progress again, so that the budget does not abort it as stalled.</summary>
     public void MoveOn() => _budget?.Remove(this);
 
     public void GiveUp() => Interlocked.Exchange(ref _giveUp, null)?.Invoke();
 
-    /// <summary>Returns all but so many bytes.</summary>
+    /// <summary>Reduces the reservation to <paramref name="bytes"/> and releases the rest to the budget.</summary>
     public void ShrinkTo(long bytes)
     {
         long held = Interlocked.Read(ref _bytes);
@@ -51,7 +56,10 @@ internal sealed class BudgetShare : IDisposable
         }
     }
 
-    /// <summary>Moves the bytes to a new share, whose owner disposes it; this one is empty then.</summary>
+    /// <summary>
+    /// Transfers the reserved bytes to a new reservation, which the caller must dispose. This reservation becomes
+    /// empty.
+    /// </summary>
     public BudgetShare Move() => new(_budget, Interlocked.Exchange(ref _bytes, 0));
 
     public void Dispose()

@@ -2,22 +2,27 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Peers.Budget;
 
-/// <summary>The large messages of one kind, above 64 KB, that a node has in memory.</summary>
+/// <summary>
+/// Usage statistics of one part of the message budget, which limits the memory used by messages larger than 64 KB
+/// between members.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BudgetStatistics
 {
-    /// <summary>Their lengths together, now.</summary>
+    /// <summary>The total size of the large messages that are currently in memory, in bytes.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>The most that they have been together.</summary>
+    /// <summary>The highest value that <see cref="Bytes"/> has reached.</summary>
     public long MostBytes { get; init; }
 
-    /// <summary>Messages that wait now.</summary>
+    /// <summary>The number of messages that are currently waiting for the budget.</summary>
     public long Waiting { get; init; }
 
-    /// <summary>Messages that had to wait.</summary>
+    /// <summary>The total number of messages that have had to wait for the budget.</summary>
     public long Waited { get; init; }
 
-    /// <summary>Messages that did not fit in time; their calls failed as busy.</summary>
+    /// <summary>
+    /// The total number of messages that timed out waiting for the budget. Their requests failed as busy.
+    /// </summary>
     public long Refused { get; init; }
 }

@@ -1,9 +1,9 @@
 namespace Pinyon.Peers.Budget;
 
-/// <summary>A message that waits for its bytes.</summary>
+/// <summary>A message that is queued until enough bytes of a <see cref="MessageBudget"/> are free.</summary>
 internal sealed class BudgetWaiter
 {
-    // The thread that returns bytes does not run what continues here.
+    // Continuations run asynchronously, so that the thread that releases budget does not run the waiter's code.
     private readonly TaskCompletionSource _admitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public BudgetWaiter(long bytes)
@@ -14,7 +14,7 @@ internal sealed class BudgetWaiter
 
     public long Bytes { get; }
 
-    /// <summary>Its place in the line.</summary>
+    /// <summary>This waiter's node in the linked list of <see cref="BudgetLine"/>.</summary>
     public LinkedListNode<BudgetWaiter> Node { get; }
 
     public Task Admitted => _admitted.Task;

@@ -1,34 +1,38 @@
 namespace Pinyon.Peers.Budget;
 
-/// <summary>Bounds the bytes of large messages of one kind that are in memory at once. A message that does not fit
-/// waits.
+/// <summary>
+/// Limits the total size of the large messages that are in memory at one time. A message reserves its length before it
+/// is allocated, and waits in a queue if the bytes do not fit.
 /// </summary>
-/// <param name="capacity">Bytes of all of them; a single message may have more.</param>
-/// <param name="time">The clock for waiting.</param>
+/// <param name="capacity">
+/// The maximum total size in bytes. A single message may exceed it when nothing else is reserved.
+/// </param>
+/// <param name="time">The clock for timeouts.</param>
 internal sealed class MessageBudget(long capacity, TimeProvider time)
 {
     /// <summary>
-    /// Messages up to this length are not counted: there are at most as many as calls and connections allow, and they
-    /// should not wait behind large ones.
+    /// Messages up to this length in bytes do not count against the budget. The limits on requests and connections
+    /// already bound their number, and they should not wait behind large messages.
     /// </summary>
     public const int Free = 64 << 10;
 
-    /// <summary>Timers wait no longer.</summary>
+    /// <summary>The upper bound for wait timeouts, because timers do not accept arbitrarily long durations.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromDays(1);
 
-    /// <summary>How long a message may stand still while others wait.</summary>
+    /// <summary>How long a transfer may stall before it is aborted to free the budget for waiting messages.</summary>
     public static readonly TimeSpan LongestStand = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
 
-    // Each message that waits has one that stands still given up from time to time. So clients that read nothing on
-    // purpose delay others for a moment only, and slow ones are left alone as long as there is room.
+    // The stalled transfers, oldest first. A periodic check aborts one of them for each waiting message. Clients that
+    // deliberately stop reading therefore delay others only briefly, and slow clients are tolerated as long as the
+    // budget has free bytes.
     private readonly LinkedList<BudgetShare> _standing = [];
     private readonly Lock _lock = new();
     private readonly BudgetLine _line = new(capacity);
     private long _waited;
     private long _refused;
-    private ITimer? _check;   // while messages wait
+    private ITimer? _check; // Runs only while messages are waiting.
 
     public BudgetStatistics Statistics
     {
@@ -48,19 +52,21 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         }
     }
 
-    /// <summary>Takes bytes if they fit now; null if not.</summary>
+    /// <summary>
+    /// Reserves bytes without waiting. Returns null if the bytes do not fit or other messages are already waiting.
+    /// </summary>
     public BudgetShare? TryEnter(long bytes)
     {
         if (bytes <= Free) return BudgetShare.None;
         lock (_lock) return _line.TryTake(bytes) ? new BudgetShare(this, bytes) : null;
     }
 
-    /// <summary>Takes bytes, and waits until they fit.</summary>
+    /// <summary>Reserves bytes for a message, waiting until they fit.</summary>
     /// <param name="bytes">The length of the message.</param>
-    /// <param name="patience">How long to wait.</param>
+    /// <param name="patience">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>Null: they did not fit in time.</returns>
-    /// <exception cref="OperationCanceledException">The wait was cancelled; nothing is taken.</exception>
+    /// <returns>The reservation, or null if the wait timed out.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled. Nothing is reserved.</exception>
     public ValueTask<BudgetShare?> EnterAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -96,7 +102,10 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         }
     }
 
-    /// <summary>For each message that waits, has one given up that stands still for too long.</summary>
+    /// <summary>
+    /// Aborts transfers that have been stalled for at least <see cref="LongestStand"/>, at most one for each waiting
+    /// message.
+    /// </summary>
     private void GiveUpStanding()
     {
         List<BudgetShare> leaving = [];
@@ -127,7 +136,7 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         Task admitted;
         lock (_lock)
         {
-            // Bytes may have been returned since TryEnter.
+            // Try to admit the waiter immediately, because bytes may have been released since the first attempt.
             _line.Join(waiter);
             _waited++;
             AdmitLocked();
@@ -153,7 +162,8 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         return new BudgetShare(this, bytes);
     }
 
-    /// <returns>False: it was admitted in the meantime, and has its bytes.</returns>
+    /// <summary>Removes a waiter that timed out or was cancelled from the queue.</summary>
+    /// <returns>False if the waiter was admitted in the meantime, so that its bytes are already reserved.</returns>
     private bool Leave(BudgetWaiter waiter, bool isRefused)
     {
         lock (_lock)

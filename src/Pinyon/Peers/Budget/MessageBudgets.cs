@@ -1,25 +1,34 @@
 namespace Pinyon.Peers.Budget;
 
-/// <summary>The bound on large messages between members that this process has in memory: four budgets.</summary>
+/// <summary>
+/// The message budgets of a process, which limit the memory used by large messages between members. Sent and received
+/// requests and replies each have a separate budget, to prevent deadlocks.
+/// </summary>
 internal sealed class MessageBudgets
 {
-    // A message waits for its bytes at one end while it holds bytes at the other. With one budget for everything two
-    // nodes could wait for each other for ever; with four, a waiter holds only what stands further to the left:
+    // A message can wait for budget on one node while it holds budget on another. With a single budget, two nodes could
+    // therefore deadlock. Instead there are four, and a request acquires them in a fixed order:
     //
-    //      asking node                  owner                     asking node
-    //      RequestsSent ──► RequestsTaken ──► RepliesSent ──► RepliesTaken
+    //   calling node                      owner                     calling node
+    //   requests sent ──► requests received ──► replies sent ──► replies received
     //
-    // A call takes each of them once at most, from left to right, and a holder of the last never waits for a member: it
-    // returns its bytes when the reply was handed over, or when a client of this node has read it. So there is no
-    // circle. What an owner asks others while it answers (to end copies, to renew a lease) takes no bytes at all.
+    // A request acquires each budget at most once, from left to right. A holder of the last budget never waits for
+    // another member: it releases its bytes when the reply has been passed to the caller, or when a client of this node
+    // has read it. So the waits cannot form a cycle. Requests that an owner sends while it handles a request
+    // (invalidations and lease renewals) use no budget.
     //
-    // A long value arrives in pieces, and RepliesTaken counts what lies unread of it. If its caller wants it whole, it
-    // is put together in memory: then its length is taken from WholeValues, behind the last of the four.
+    // A large value arrives in chunks, and only its unread part counts against the budget for received replies. If the
+    // caller needs the whole value in memory, the value's length is reserved in the reassembly budget, which comes last
+    // in the order.
 
     private const int Count = 4;
 
-    /// <param name="bytes">Of the four together; each has a quarter, and <see cref="WholeValues"/> as much.</param>
-    /// <param name="time">The clock for waiting.</param>
+    /// <summary>Creates the budgets.</summary>
+    /// <param name="bytes">
+    /// The total size of the four request and reply budgets. Each gets a quarter, and <see cref="WholeValues"/> gets an
+    /// additional quarter.
+    /// </param>
+    /// <param name="time">The clock for timeouts.</param>
     public MessageBudgets(long bytes, TimeProvider time)
     {
         long each = bytes / Count;
@@ -30,22 +39,37 @@ internal sealed class MessageBudgets
         WholeValues = new MessageBudget(each, time);
     }
 
-    /// <summary>For transports that hold nothing, and for messages that must not wait.</summary>
+    /// <summary>
+    /// Budgets without a limit, for transports that do not buffer messages and for messages that must never wait.
+    /// </summary>
     public static MessageBudgets Unbounded { get; } = new(long.MaxValue, TimeProvider.System);
 
-    /// <summary>Requests of this node, from before they are encoded until they are sent.</summary>
+    /// <summary>
+    /// The budget for this node's outgoing requests, held from before a request is encoded until it has been sent.
+    /// </summary>
     public MessageBudget RequestsSent { get; }
 
-    /// <summary>Requests of others, from their prefix until they are carried out.</summary>
+    /// <summary>
+    /// The budget for requests from other members, held from when a request's length is known until the request has
+    /// been executed.
+    /// </summary>
     public MessageBudget RequestsTaken { get; }
 
-    /// <summary>Replies to others, from before their values are copied until they are sent.</summary>
+    /// <summary>
+    /// The budget for replies to other members, held from before the values are copied until the reply has been sent.
+    /// </summary>
     public MessageBudget RepliesSent { get; }
 
-    /// <summary>Replies to this node, from their prefix until they are handed over.</summary>
+    /// <summary>
+    /// The budget for replies from other members, held from when a reply's length is known until the reply is passed to
+    /// the caller.
+    /// </summary>
     public MessageBudget RepliesTaken { get; }
 
-    /// <summary>Long values of other members that callers of this node get whole, until they have them.</summary>
+    /// <summary>
+    /// The budget for reassembling large values from other members in memory, held until the value is returned to the
+    /// local caller.
+    /// </summary>
     public MessageBudget WholeValues { get; }
 
     public MessageStatistics Statistics => new()

@@ -2,23 +2,28 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Peers.Budget;
 
-/// <summary>The large messages between members that a node has in memory, by where they are on their way.</summary>
+/// <summary>
+/// Statistics of the memory that a node uses for large messages (above 64 KB) between members, by direction and message
+/// type.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MessageStatistics
 {
-    /// <summary>Requests of this node that are being sent.</summary>
+    /// <summary>The memory used by large requests that this node is sending.</summary>
     public BudgetStatistics RequestsSent { get; init; }
 
-    /// <summary>Requests of others that are being received or carried out.</summary>
+    /// <summary>The memory used by large requests that this node is receiving or executing for other members.</summary>
     public BudgetStatistics RequestsTaken { get; init; }
 
-    /// <summary>Replies to others that are being made or sent.</summary>
+    /// <summary>The memory used by large replies that this node is building or sending.</summary>
     public BudgetStatistics RepliesSent { get; init; }
 
-    /// <summary>Replies to this node that are being received, or that its clients have not read yet.</summary>
+    /// <summary>
+    /// The memory used by large replies that this node is receiving, or that its clients have not read yet.
+    /// </summary>
     public BudgetStatistics RepliesTaken { get; init; }
 
-    /// <summary>All that did not fit in time.</summary>
+    /// <summary>The total number of messages of all four kinds that timed out waiting for the message budget.</summary>
     public long Refused =>
         RequestsSent.Refused + RequestsTaken.Refused + RepliesSent.Refused + RepliesTaken.Refused;
 }

@@ -1,5 +1,7 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>What only one operation needs, of an item or of a result: so that all others carry one reference for it.
+/// <summary>
+/// The base type for operation-specific data of a <see cref="PeerItem"/> or <see cref="PeerResult"/>. All such data
+/// shares one reference field, which keeps those structs small.
 /// </summary>
 internal abstract record PeerDetail;

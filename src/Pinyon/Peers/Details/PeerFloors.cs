@@ -1,13 +1,21 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>What was cleared of a group: nothing of it counts whose version is not above these (R8).</summary>
+/// <summary>
+/// The invalidation watermarks of one group. An entry whose version is at or below its watermark has been cleared and
+/// must not be returned.
+/// </summary>
 /// <param name="Group">The group's name.</param>
-/// <param name="All">The floor of all entries; 0 = none.</param>
-/// <param name="OtherTags">The floor of all entries whose tags have none of their own; 0 = none.</param>
-/// <param name="Tags">The floors of tags, by their hash.</param>
+/// <param name="All">The watermark for all entries of the group, or zero if there is none.</param>
+/// <param name="OtherTags">
+/// The watermark for tags that are not tracked individually in <paramref name="Tags"/>, or zero if there is none.
+/// </param>
+/// <param name="Tags">The watermarks of individual tags, keyed by the tag's hash.</param>
 internal sealed record PeerFloors(
     string Group, ulong All, ulong OtherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> Tags)
 {
-    /// <summary>The most tags of one message: half a megabyte. There may be several messages for a group.</summary>
+    /// <summary>
+    /// The maximum number of tag watermarks in one message (512 KB). A group with more tags is sent in several
+    /// messages.
+    /// </summary>
     public const int MaxTags = 32_768;
 }

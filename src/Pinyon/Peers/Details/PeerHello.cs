@@ -1,17 +1,21 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>What a member says of itself when a connection to it opens.</summary>
-/// <param name="Name">Its name; empty = not known.</param>
-/// <param name="Instance">Which start of the member it is (<see cref="Member.Instance"/>); 0 = not known.</param>
-/// <param name="Clock">Its hybrid logical clock (R2); 0 = not known.</param>
+/// <summary>
+/// The identity, clock and supported protocol versions that a member announces when a connection opens.
+/// </summary>
+/// <param name="Name">The member's name, or empty if unknown.</param>
+/// <param name="Instance">
+/// The member's run ID (<see cref="Member.Instance"/>), which changes with every restart, or zero if unknown.
+/// </param>
+/// <param name="Clock">The member's hybrid logical clock, or zero if unknown.</param>
 internal sealed record PeerHello(string Name, ulong Instance, ulong Clock)
 {
-    /// <summary>A member of which nothing is known but its protocol.</summary>
+    /// <summary>An anonymous hello that announces only the current protocol version.</summary>
     public static PeerHello Unknown { get; } = new("", 0, 0);
 
-    /// <summary>The oldest version of the protocol between members that it speaks.</summary>
+    /// <summary>The oldest version of the peer protocol that the member supports.</summary>
     public int Oldest { get; init; } = Member.CurrentProtocol;
 
-    /// <summary>The newest version that it speaks.</summary>
+    /// <summary>The newest version of the peer protocol that the member supports.</summary>
     public int Newest { get; init; } = Member.CurrentProtocol;
 }

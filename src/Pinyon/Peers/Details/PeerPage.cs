@@ -1,7 +1,7 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>A part of a member's keys.</summary>
-/// <param name="Next">Where to go on; 0 = these were the last.</param>
-/// <param name="Count">How many keys there were.</param>
-/// <param name="Keys">The keys, unless only their number was asked for.</param>
+/// <summary>One page of the result of scanning a member's keys.</summary>
+/// <param name="Next">The cursor for the next page, or zero if this is the last page.</param>
+/// <param name="Count">The number of matching keys in this page.</param>
+/// <param name="Keys">The matching keys. Empty if only the count was requested.</param>
 internal sealed record PeerPage(ulong Next, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys) : PeerDetail;

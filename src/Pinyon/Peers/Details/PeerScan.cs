@@ -1,9 +1,13 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>Which part of a member's keys is asked for.</summary>
-/// <param name="Position">0 to begin, then what the last answer said.</param>
-/// <param name="Count">About how many entries to look at, at least 1; the receiver has a limit of its own.</param>
-/// <param name="Pattern">What the keys must match (<see cref="KeyPattern"/>); empty = all of them.</param>
-/// <param name="CountsOnly">How many there are is asked, not which.</param>
+/// <summary>The parameters for scanning one page of a member's keys.</summary>
+/// <param name="Position">
+/// The cursor: zero for the first page, then <see cref="PeerPage.Next"/> of the previous page.
+/// </param>
+/// <param name="Count">
+/// The approximate number of entries to examine, at least 1. The receiver may apply a lower limit.
+/// </param>
+/// <param name="Pattern">The <see cref="KeyPattern"/> that keys must match, or empty to match all keys.</param>
+/// <param name="CountsOnly">Whether to return only the number of matching keys instead of the keys.</param>
 internal sealed record PeerScan(
     ulong Position, int Count, ReadOnlyMemory<byte> Pattern = default, bool CountsOnly = false) : PeerDetail;

@@ -1,23 +1,34 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>What a replica learns of an entry besides what every write carries (R9).</summary>
-/// <param name="Version">The version that its owner has issued.</param>
+/// <summary>
+/// The version and metadata of an entry that an owner sends to a replica, in addition to the fields of an ordinary
+/// write.
+/// </summary>
+/// <param name="Version">The version that the owner assigned to the entry.</param>
 internal sealed record PeerState(ulong Version) : PeerDetail
 {
     /// <summary>
-    /// There is no entry any more. The item's time to live is how long that is to be remembered; 0 = not at all (R8).
+    /// Whether the entry has been deleted. The item's time to live is then the lifetime of the tombstone; zero means
+    /// that no tombstone is stored.
     /// </summary>
     public bool IsRemoved { get; init; }
 
-    /// <summary>It is known that the key has no value.</summary>
+    /// <summary>Whether this is a negative cache entry, which records that the key has no value.</summary>
     public bool IsAbsent { get; init; }
 
-    /// <summary>It was loaded in place of the owner, and replaces nothing but another such entry (R3).</summary>
+    /// <summary>
+    /// Whether a fallback node loaded the entry instead of the owner. A provisional entry can replace only another
+    /// provisional entry.
+    /// </summary>
     public bool IsProvisional { get; init; }
 
-    /// <summary>Milliseconds until it is to be loaded anew; 0 = never (R10).</summary>
+    /// <summary>
+    /// The number of milliseconds until the entry should be refreshed by reloading it, or zero for never.
+    /// </summary>
     public long RefreshIn { get; init; }
 
-    /// <summary>Milliseconds beyond its time to live that it serves if it cannot be loaded anew.</summary>
+    /// <summary>
+    /// How many milliseconds after its expiration the entry may still be served if reloading it fails.
+    /// </summary>
     public long Grace { get; init; }
 }

@@ -1,20 +1,20 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>How an entry changes at its owner, in one step.</summary>
-/// <param name="Kind">What is done.</param>
+/// <summary>Describes an atomic read-modify-write operation that the owner applies to one entry.</summary>
+/// <param name="Kind">The kind of change.</param>
 /// <param name="Amount">
-/// <see cref="PeerUpdateKind.Increment"/>: what is added. <see cref="PeerUpdateKind.SetRange"/>: where the bytes go, 0
-/// or more. 0 with all others.
+/// For <see cref="PeerUpdateKind.Increment"/>, the number to add. For <see cref="PeerUpdateKind.SetRange"/>, the
+/// non-negative byte offset to write at. Zero for other kinds.
 /// </param>
 internal sealed record PeerUpdate(PeerUpdateKind Kind, long Amount = 0) : PeerDetail
 {
-    /// <summary>It answers with the value that was there before, however large.</summary>
+    /// <summary>Whether the update returns the entry's previous value, which can be large.</summary>
     public bool ReturnsOldValue => Kind is PeerUpdateKind.GetAndSet or PeerUpdateKind.GetAndRemove;
 
-    /// <summary>It changes the times of an entry, and not its value.</summary>
+    /// <summary>Whether the update changes only the entry's expiration and leaves its value unchanged.</summary>
     public bool ChangesTimes =>
         Kind is PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist;
 
-    /// <summary>Where there is no entry, it does nothing.</summary>
+    /// <summary>Whether the update applies only to an existing entry, and does nothing if the key is missing.</summary>
     public bool NeedsEntry => ChangesTimes || Kind is PeerUpdateKind.GetAndRemove;
 }

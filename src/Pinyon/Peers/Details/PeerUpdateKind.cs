@@ -1,37 +1,42 @@
 namespace Pinyon.Peers.Details;
 
-/// <summary>What can be done to an entry in one step at its owner.</summary>
+/// <summary>The atomic read-modify-write operations that an owner can apply to an entry.</summary>
 /// <remarks>
-/// Those that store a value make an entry where there is not one yet, with the item's times, tags and flags. An entry
-/// that is there keeps its own; only <see cref="GetAndSet"/> replaces it whole.
+/// If the key is missing, operations that store a value create the entry with the item's expiration, tags and flags. An
+/// existing entry retains its own expiration, tags and flags, except that <see cref="GetAndSet"/> replaces the whole
+/// entry.
 /// </remarks>
 internal enum PeerUpdateKind : byte
 {
     /// <summary>
-    /// Adds to a value that is a decimal integer of 64 bits; absent is 0, or the item's value. Answers with the sum.
+    /// Adds a number to a value that is a 64-bit decimal integer, and returns the sum. A missing entry starts from the
+    /// item's value, or from 0 if the item has none.
     /// </summary>
     Increment,
 
-    /// <summary>Adds bytes at the end; absent is empty. Answers with the new length.</summary>
+    /// <summary>Appends bytes to the value and returns the new length. A missing entry is treated as empty.</summary>
     Append,
 
     /// <summary>
-    /// Puts bytes over those at a place, and zeros before them where there were none. Answers with the new length.
+    /// Overwrites part of the value, starting at an offset, and returns the new length. A value that is shorter than
+    /// the offset is padded with zeros.
     /// </summary>
     SetRange,
 
-    /// <summary>Stores a value, and answers with the one before.</summary>
+    /// <summary>Stores a value and returns the previous value.</summary>
     GetAndSet,
 
-    /// <summary>Removes an entry, and answers with its value.</summary>
+    /// <summary>Removes an entry and returns its value.</summary>
     GetAndRemove,
 
-    /// <summary>Gives an entry another time to live; 0 = none. Its time to idle stays.</summary>
+    /// <summary>Sets the entry's time to live, where zero means no expiration. The time to idle is unchanged.</summary>
     Expire,
 
-    /// <summary>Gives an entry another time to live and another time to idle; 0 = none.</summary>
+    /// <summary>Sets both the entry's time to live and its time to idle. Zero removes the respective limit.</summary>
     ExpireAndIdle,
 
-    /// <summary>Takes an entry's time to live away; the condition failed if it has none.</summary>
+    /// <summary>
+    /// Removes the entry's time to live. Returns <see cref="PeerStatus.ConditionFailed"/> if the entry has none.
+    /// </summary>
     Persist,
 }
