@@ -1,20 +1,28 @@
 namespace Pinyon.Blocking;
 
-/// <summary>Runs a request for a caller that cannot await, on the caller's thread and without the thread pool.
+/// <summary>
+/// Runs an asynchronous cache request for a synchronous caller, on the caller's thread and without depending on the
+/// thread pool.
 /// </summary>
 /// <remarks>
-/// It is the synchronization context of the request, so every continuation returns to the thread that waits. See
-/// docs/decisions/0025-synchronous-callers.md.
+/// An instance is installed as the request's synchronization context, so every continuation runs on the blocked thread.
+/// See docs/decisions/0025-synchronous-callers.md.
 /// </remarks>
 internal sealed class BlockingCall : SynchronizationContext
 {
-    /// <summary>A request that takes longer may be waiting for a timer or a socket, which need the pool.</summary>
+    /// <summary>
+    /// How long a thread-pool thread blocks before the pool's minimum size is raised. A request that takes longer may
+    /// be waiting for a timer or a socket, which needs a free pool thread.
+    /// </summary>
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(2);
 
-    /// <summary>Lets a request end by its own deadline, which gives the better reason.</summary>
+    /// <summary>
+    /// Extra time added to the timeout, so that the request's own deadline expires first and produces a more specific
+    /// error.
+    /// </summary>
     private static readonly TimeSpan Margin = TimeSpan.FromSeconds(1);
 
-    // The system's clock: it measures how long a thread is blocked.
+    // Uses the system clock, not an injected one, because it measures how long a real thread is blocked.
     private readonly long _began = TimeProvider.System.GetTimestamp();
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _posted = new();
     private bool _isOver;
@@ -28,8 +36,10 @@ internal sealed class BlockingCall : SynchronizationContext
         Func<CancellationToken, Task> request, TimeSpan timeout, CancellationToken cancellationToken = default) =>
         Complete(request, timeout, cancellationToken).GetAwaiter().GetResult();
 
-    /// <summary>Blocks until a request has ended.</summary>
-    /// <exception cref="CacheException">It did not end in time. It is cancelled, and may still be running.</exception>
+    /// <summary>Runs <paramref name="request"/> and blocks the calling thread until the request completes.</summary>
+    /// <exception cref="CacheException">
+    /// The request timed out. It has been cancelled, but may still be running.
+    /// </exception>
     public static T Run<T>(
         Func<CancellationToken, Task<T>> request, TimeSpan timeout, CancellationToken cancellationToken = default) =>
         Complete(request, timeout, cancellationToken).GetAwaiter().GetResult();
@@ -59,8 +69,8 @@ internal sealed class BlockingCall : SynchronizationContext
             leaving.Cancel();
             throw new CacheException(
                 CacheFailure.TimedOut,
-                "A synchronous call did not end in time. If the thread pool is at its maximum, raise that or use the "
-                + "asynchronous method.");
+                "A synchronous cache call timed out. If the thread pool has reached its maximum size, raise the "
+                + "maximum or use the asynchronous method.");
         }
         finally
         {
@@ -72,7 +82,8 @@ internal sealed class BlockingCall : SynchronizationContext
 
     private bool Wait(Task task, TimeSpan limit)
     {
-        // Wakes this thread if the task ends on another one, and observes a failure that comes after the limit.
+        // The continuation is posted to this context, which wakes this thread if the task completes on another thread.
+        // It also observes an exception that occurs after the timeout.
         task.GetAwaiter().UnsafeOnCompleted(() => _ = task.Exception);
         if (RunPosted(task, ShortWait)) return true;
 
@@ -101,7 +112,10 @@ internal sealed class BlockingCall : SynchronizationContext
         }
     }
 
-    /// <summary>Work that the request has started in the background continues on the pool.</summary>
+    /// <summary>
+    /// Stops queuing continuations for the caller's thread. Pending and future continuations of background work that
+    /// the request started run on the thread pool.
+    /// </summary>
     private void End()
     {
         lock (_posted)

@@ -1,11 +1,15 @@
 namespace Pinyon.Blocking;
 
-/// <summary>Raises the minimum of the thread pool by one while one of its threads is blocked; never its maximum.
+/// <summary>
+/// Raises the thread pool's minimum thread count by one until disposed, to compensate for a blocked pool thread. The
+/// pool's maximum is never changed.
 /// </summary>
-/// <remarks>By itself the pool adds a few threads a second, and each takes the next caller that will block.</remarks>
+/// <remarks>
+/// Without this, the pool adds only a few threads per second, and each new thread picks up another caller that blocks.
+/// </remarks>
 internal sealed class SpareThread : IDisposable
 {
-    /// <summary>The most by which the minimum is raised.</summary>
+    /// <summary>The maximum number of threads by which the thread pool's minimum is raised.</summary>
     public const int Most = 512;
 
     private static readonly Lock Changing = new();

@@ -3,45 +3,50 @@ using System.Numerics;
 
 namespace Pinyon.Routing;
 
-/// <summary>Deals the slots to the members: each to the first member clockwise that still has room.</summary>
+/// <summary>
+/// Assigns hash slots to members by consistent hashing with bounded loads: each slot goes to the first member clockwise
+/// on the hash ring that has not reached its cap.
+/// </summary>
 internal sealed class CappedRing
 {
     /*
-     * Slot s stands at s * 2^18, so the slots divide the circle evenly. They are dealt one by one, in an order that
-     * never changes, each to the first virtual node at or after it whose member is not full. A member is full at `cap`
-     * percent of the share that its weight gives it; what it cannot take falls to those behind its virtual nodes [1].
+     * Slot s is located at point s * 2^18, so the slots divide the ring evenly. Slots are assigned one at a time in a
+     * fixed order; a slot's position in that order is its "turn". Each slot goes to the first virtual node at or after
+     * its point whose member is not full. A member is full when it has `cap` percent of its fair share by weight, and
+     * further slots overflow to the next members on the ring [1].
      *
-     * The trade-off: a plain ring is as uneven as chance (at 100 members the fullest owns 1.2 x the mean), but a leave
-     * moves the leaver's slots and no other. Under a cap a leave raises every share by a little, the full ones
-     * take back some slots that they had to refuse, and so a few more move. At 110 percent few members are full, so few
-     * slots are out of their place, and few come back. docs/internals/routing.md has the figures.
+     * Trade-off: a plain ring is as uneven as chance makes it (with 100 members, the largest owns 1.2 times the mean),
+     * but when a member leaves, only its own slots move. With a cap, a leave slightly raises every member's share, so
+     * full members take back some of their overflow and a few more slots move. At 110 percent, few members are full, so
+     * few slots overflow and few move back.
      *
-     * A member that is left out counts as full from the start. That gives the same table as a ring on which it never
-     * stood, because the points of one member do not depend on the others; so one sorted ring serves every "table
-     * without ...".
+     * An excluded member is treated as full from the start. The result is the same as on a ring without that member,
+     * because each member's points are independent of the others. One sorted ring therefore serves every subset of the
+     * members.
      *
-     * Almost every slot gets the first member that it comes to, so a dealing works on the exceptions alone. It gives
-     * each member the slots that come to it first, as far as it has room, and then only deals those that are left over,
-     * in their turn. If one of them comes to a member that is full with a slot of a later turn, it would have come
-     * first: it takes the place, and the later slot is dealt again when it is its turn. At 100 members a table without
-     * two of them deals some 350 slots anew, not 16,384.
+     * Almost every slot goes to its first choice, so the algorithm processes only the exceptions. It first gives each
+     * member its first-choice slots up to the cap, and then assigns the remaining slots in turn order. If such a slot
+     * reaches a full member that holds a slot with a later turn, the earlier slot displaces the later one, which is
+     * reassigned in its own turn. With 100 members, excluding two reassigns about 350 slots instead of 16,384.
      *
      * [1] V. Mirrokni, M. Thorup, M. Zadimoghaddam, "Consistent Hashing with Bounded Loads", SODA 2018.
      */
 
-    /// <summary>No member is ever full.</summary>
+    /// <summary>A cap percentage that disables the cap, which gives plain consistent hashing.</summary>
     public const int Uncapped = int.MaxValue;
 
     private const int SlotShift = 18;
 
-    // Odd, so that multiplying by it visits every slot once; the golden ratio's bits, so that it jumps about.
+    // The multiplier that maps a turn number to a slot. It is odd, so that every slot is visited exactly once, and it
+    // is derived from the golden ratio, so that consecutive turns land far apart on the ring.
     private const int DealingStride = 0x9E37;
 
     private readonly ImmutableArray<Member> _members;
     private readonly HashRing _ring;
     private readonly int[] _positions = new int[KeySlot.Count];
     private readonly ushort[] _firstChoices = new ushort[KeySlot.Count];
-    private readonly ushort[][] _choosers;   // by member: the turns of the slots that choose it first, in their order
+    // For each member, the turns of the slots whose first choice is that member, in ascending order.
+    private readonly ushort[][] _choosers;
     private readonly int _capPercent;
 
     public CappedRing(MembershipSnapshot members, int virtualNodes, int capPercent)
@@ -67,8 +72,10 @@ internal sealed class CappedRing
         _choosers = [.. choosers.Select(static turns => turns.ToArray())];
     }
 
-    /// <summary>The member index of each slot's owner, as if some members did not exist.</summary>
-    /// <param name="without">The indices of those, each once, not all there are.</param>
+    /// <summary>
+    /// Computes the member index of each slot's owner, as if the members in <paramref name="without"/> did not exist.
+    /// </summary>
+    /// <param name="without">The distinct indexes of the members to exclude. At least one member must remain.</param>
     public ushort[] Deal(ReadOnlySpan<int> without)
     {
         var owners = new ushort[KeySlot.Count];
@@ -77,15 +84,16 @@ internal sealed class CappedRing
     }
 
     /// <inheritdoc cref="Deal(ReadOnlySpan{int})"/>
-    /// <param name="without">The indices of those, each once, not all there are.</param>
-    /// <param name="owners">Takes the owners, one for each slot.</param>
+    /// <param name="without">The distinct indexes of the members to exclude. At least one member must remain.</param>
+    /// <param name="owners">Receives the owner's member index for each slot.</param>
     public void Deal(ReadOnlySpan<int> without, Span<ushort> owners)
     {
         _firstChoices.CopyTo(owners);
         Span<ulong> open = stackalloc ulong[KeySlot.Count / 64];
         open.Clear();
 
-        // 1. Each member keeps as many of the slots that choose it first as it has room for, those of the first turns.
+        // 1. Give each member the slots that have it as their first choice, earliest turns first, up to its cap. Mark
+        //    the remaining slots as unassigned.
         int[] room = Room(without);
         var kept = new int[room.Length];
         for (int member = 0; member < room.Length; member++)
@@ -96,7 +104,8 @@ internal sealed class CappedRing
             foreach (ushort turn in choosers.AsSpan(kept[member])) Open(open, turn);
         }
 
-        // 2. The others take their turns, and may put slots of later turns out, which then take theirs.
+        // 2. Assign the remaining slots in turn order. A slot may displace one with a later turn, which is then
+        //    reassigned when its own turn comes.
         for (int word = 0; word < open.Length; word++)
         {
             while (open[word] != 0)
@@ -112,7 +121,8 @@ internal sealed class CappedRing
 
     private static void Open(Span<ulong> open, int turn) => open[turn >> 6] |= 1UL << (turn & 63);
 
-    /// <returns>The first member clockwise that is not full when it is this slot's turn.</returns>
+    /// <summary>Finds the owner for the slot of one turn, displacing a slot of a later turn if necessary.</summary>
+    /// <returns>The index of the first member clockwise that is below its cap at this turn.</returns>
     private int Place(int turn, int[] room, int[] kept, Span<ulong> open)
     {
         for (int position = _positions[SlotAt(turn)]; ; position = position + 1 == _ring.Count ? 0 : position + 1)
@@ -134,8 +144,8 @@ internal sealed class CappedRing
         }
     }
 
-    // Whole numbers only: members on different machines must come to the same cap. Rounding the share up where the cap
-    // would round below it keeps room for every slot.
+    // Computes how many slots each member may own. Uses only integer arithmetic, so that all machines compute the same
+    // caps. A cap is never less than the member's fair share rounded up, so that the caps cover all slots.
     private int[] Room(ReadOnlySpan<int> without)
     {
         long total = _members.Sum(member => member.Weight);

@@ -2,19 +2,22 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon.Routing;
 
-/// <summary>CRC-16/XMODEM: polynomial 0x1021, register starting at 0, nothing reflected, nothing inverted.</summary>
-/// <remarks>The checksum by which Redis Cluster finds a key's slot; "123456789" gives 0x31C3.</remarks>
+/// <summary>Computes CRC-16/XMODEM: polynomial 0x1021, initial value 0, no bit reflection and no final XOR.</summary>
+/// <remarks>
+/// Redis Cluster uses this checksum to map keys to hash slots. The checksum of "123456789" is 0x31C3.
+/// </remarks>
 internal static class Crc16
 {
     /*
-     * A CRC is linear: the checksum of eight bytes is the exclusive or of each byte's own checksum when it is followed
-     * by as many zero bytes as really follow it. So eight bytes take eight independent look-ups, which the processor
-     * overlaps, where one table takes eight dependent ones. The register (two bytes) is folded into the first two.
+     * This is the slicing-by-8 algorithm [1]. A CRC is linear: the checksum of eight bytes is the XOR of the checksums
+     * of the individual bytes, each padded with zeros to the end of the block. Eight bytes therefore need eight
+     * independent table lookups, which the processor runs in parallel, whereas a single table needs eight dependent
+     * lookups. The two bytes of the running CRC are XORed into the first two input bytes.
      *
      *   bytes      b0 ^ high   b1 ^ low   b2   b3   b4   b5   b6   b7
      *   table      T7          T6         T5   T4   T3   T2   T1   T0        Tk[b] = CRC of b and then k zero bytes
      *
-     * Price: 4 KB of tables that compete for the first-level cache.
+     * Trade-off: the tables use 4 KB of the processor's L1 cache.
      *
      * [1] M. E. Kounavis, F. L. Berry, "Novel Table Lookup-Based Algorithms for High-Performance CRC Generation",
      *     IEEE Transactions on Computers 57(11), 2008.

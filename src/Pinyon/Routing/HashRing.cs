@@ -2,19 +2,21 @@ using System.Collections.Immutable;
 
 namespace Pinyon.Routing;
 
-/// <summary>The members' virtual nodes on a circle of 2^32 points; each point belongs to the next of them.</summary>
+/// <summary>
+/// A consistent hash ring of 2^32 points. Each point belongs to the member whose virtual node comes next, clockwise.
+/// </summary>
 internal sealed class HashRing
 {
     /*
-     * Each member stands at `weight x virtualNodes` points that follow from its name alone, so members that come or go
-     * leave the points of all others where they are [1]. More virtual nodes make the arcs more even (their spread falls
-     * with the square root) at the expense of building time and 8 bytes each.
+     * Each member has `weight x virtualNodes` points that depend only on its name, so adding or removing a member does
+     * not move the points of the others [1]. More virtual nodes balance the ring better (the deviation falls with the
+     * square root of their number), but cost build time and 8 bytes each.
      *
-     * A virtual node is one number, so that one sort of plain numbers builds the ring, whatever the order of members:
+     * A virtual node is packed into one integer, so a plain sort builds the same ring for any order of members:
      *
      *   63          32 31           0
      *  +--------------+--------------+
-     *  |    point     | member index |     equal points: the member whose name sorts first comes first
+     *  |    point     | member index |     on equal points, the member whose name sorts first comes first
      *  +--------------+--------------+
      *
      * [1] D. Karger et al., "Consistent Hashing and Random Trees", STOC 1997.
@@ -22,9 +24,12 @@ internal sealed class HashRing
 
     private readonly ulong[] _virtualNodes;
 
-    /// <param name="members">The index of a member on the ring is its index here.</param>
-    /// <param name="virtualNodes">How many of them a member has for each unit of weight.</param>
-    /// <param name="pointOf">The hash: where virtual node i of the member with this name stands.</param>
+    /// <summary>Builds the ring.</summary>
+    /// <param name="members">The members. The ring identifies each member by its index in this snapshot.</param>
+    /// <param name="virtualNodes">The number of virtual nodes for each unit of a member's weight.</param>
+    /// <param name="pointOf">
+    /// The hash function that maps a member's name and a virtual node's number to a point on the ring.
+    /// </param>
     public HashRing(MembershipSnapshot members, int virtualNodes, Func<string, int, uint> pointOf)
     {
         ImmutableArray<Member> sorted = members.Members;
@@ -42,14 +47,17 @@ internal sealed class HashRing
         Array.Sort(_virtualNodes);
     }
 
-    /// <summary>How many virtual nodes stand on the ring.</summary>
+    /// <summary>The total number of virtual nodes on the ring.</summary>
     public int Count => _virtualNodes.Length;
 
     public uint PointAt(int position) => (uint)(_virtualNodes[position] >> 32);
 
     public int MemberAt(int position) => (int)(uint)_virtualNodes[position];
 
-    /// <summary>The position of the first virtual node at or after a point; behind the last comes the first.</summary>
+    /// <summary>
+    /// Returns the index of the first virtual node at or after <paramref name="point"/>, wrapping around at the end of
+    /// the ring.
+    /// </summary>
     public int PositionOf(uint point)
     {
         int found = Array.BinarySearch(_virtualNodes, (ulong)point << 32);
@@ -57,6 +65,6 @@ internal sealed class HashRing
         return position < Count ? position : 0;
     }
 
-    /// <summary>The index of the member that owns a point.</summary>
+    /// <summary>Returns the index of the member that owns a point on the ring.</summary>
     public int OwnerOf(uint point) => MemberAt(PositionOf(point));
 }

@@ -1,9 +1,9 @@
 namespace Pinyon.Routing;
 
-/// <summary>A key's slot, as in Redis Cluster: CRC-16/XMODEM of the key, modulo 16384.</summary>
+/// <summary>Maps a key to its hash slot as Redis Cluster does: the CRC-16/XMODEM of the key, modulo 16384.</summary>
 /// <remarks>
-/// Hash tags: if the key has a <c>{</c>, and a <c>}</c> somewhere after it, and at least one byte between the first of
-/// each, then only those bytes count. <c>{user1000}.following</c> and <c>{user1000}.followers</c> share a slot.
+/// Hash tags are supported. If the key has at least one byte between its first <c>{</c> and the next <c>}</c>, only
+/// those bytes are hashed. For example, <c>{user1000}.following</c> and <c>{user1000}.followers</c> share a slot.
 /// </remarks>
 internal static class KeySlot
 {

@@ -3,24 +3,30 @@ using System.Text;
 
 namespace Pinyon.Routing;
 
-/// <summary>The 64-bit hash on which all members agree: of their points on the ring, of who they are, and of tags.
+/// <summary>
+/// A stable 64-bit hash function that gives the same result on every member. Used for points on the hash ring, the ring
+/// checksum and tags.
 /// </summary>
-/// <remarks>It can never change: two members with two hashes would name two owners for one key.</remarks>
+/// <remarks>
+/// The function must never change: members with different hash functions would disagree about the owners of keys.
+/// </remarks>
 internal static class MemberHash
 {
     /*
-     * In every language the same, over bytes, in unsigned 64-bit arithmetic that wraps:
+     * The hash is defined over bytes with wrapping unsigned 64-bit arithmetic, so any language can reproduce it:
      *
      *   h = 0xCBF29CE484222325
      *   for each byte b:  h = (h xor b) * 0x00000100000001B3                FNV-1a, 64 bits [1]
-     *   h = (h xor (h >> 30)) * 0xBF58476D1CE4E5B9                          finisher of SplitMix64 [2]
+     *   h = (h xor (h >> 30)) * 0xBF58476D1CE4E5B9                          finalizer of SplitMix64 [2]
      *   h = (h xor (h >> 27)) * 0x94D049BB133111EB
      *   h =  h xor (h >> 31)
      *
-     * FNV-1a alone leaves names that differ in their last byte close to each other, which is how members are named; the
-     * finisher spreads each bit over all 64. It goes byte by byte, which is good enough for what is short or rare.
+     * FNV-1a alone gives similar hashes to names that differ only in their last byte, such as node1 and node2. The
+     * finalizer spreads each input bit over all 64 output bits. Hashing one byte at a time is fast enough, because the
+     * inputs are short or rarely hashed.
      *
-     *   point i of a member = upper 32 bits of the hash of (name in UTF-8, then i as 4 bytes, least significant first)
+     * The point of a member's virtual node i is the upper 32 bits of the hash of the member's name in UTF-8 followed by
+     * i as 4 little-endian bytes.
      *
      * [1] IETF draft-eastlake-fnv, "The FNV Non-Cryptographic Hash Algorithm".
      * [2] G. Steele, D. Lea, C. Flood, "Fast Splittable Pseudorandom Number Generators", OOPSLA 2014; mixer 13 of

@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Routing;
 
-/// <summary>Immutable: a set of slots, one bit for each.</summary>
+/// <summary>An immutable set of hash slots, stored as a bitmap.</summary>
 internal sealed class SlotSet
 {
-    /// <summary>The length of <see cref="ToBytes"/>.</summary>
+    /// <summary>The length in bytes of the bitmap that <see cref="ToBytes"/> returns.</summary>
     public const int Bytes = KeySlot.Count / 8;
 
     private const int Words = KeySlot.Count / 64;
@@ -29,14 +29,14 @@ internal sealed class SlotSet
 
     public bool IsEmpty => Count == 0;
 
-    /// <summary>The slots that are in both.</summary>
+    /// <summary>Returns the intersection of two sets.</summary>
     public static SlotSet operator &(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return Empty;
         return left.Masked(right, flip: 0);
     }
 
-    /// <summary>The slots that are in one of them, or in both.</summary>
+    /// <summary>Returns the union of two sets.</summary>
     public static SlotSet operator |(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty) return right;
@@ -46,14 +46,14 @@ internal sealed class SlotSet
         return new SlotSet(bits);
     }
 
-    /// <summary>The slots that are in the first one alone.</summary>
+    /// <summary>Returns the slots that are in <paramref name="left"/> but not in <paramref name="right"/>.</summary>
     public static SlotSet operator -(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return left;
         return left.Masked(right, flip: ulong.MaxValue);
     }
 
-    /// <summary>These slots.</summary>
+    /// <summary>Creates a set that contains the given slots.</summary>
     public static SlotSet Of(IEnumerable<int> slots)
     {
         var bits = new ulong[Words];
@@ -61,17 +61,19 @@ internal sealed class SlotSet
         return new SlotSet(bits);
     }
 
-    /// <summary>Reads what <see cref="ToBytes"/> made; anything else is an empty set.</summary>
+    /// <summary>
+    /// Reads a bitmap written by <see cref="ToBytes"/>. Returns the empty set if the length is wrong.
+    /// </summary>
     public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == Bytes
         ? new SlotSet(MemoryMarshal.Cast<byte, ulong>(bytes).ToArray())
         : Empty;
 
-    /// <summary>A bit for each slot, the lowest first: 2 KiB.</summary>
+    /// <summary>Returns the set as a 2 KiB bitmap with one bit for each slot, lowest slot first.</summary>
     public byte[] ToBytes() => MemoryMarshal.AsBytes(_bits.AsSpan()).ToArray();
 
     public bool Contains(int slot) => (_bits[slot >> 6] & (1UL << (slot & 63))) != 0;
 
-    /// <summary>Those of the slots that a condition holds for.</summary>
+    /// <summary>Returns the subset of slots that satisfy <paramref name="condition"/>.</summary>
     public SlotSet Where(Func<int, bool> condition)
     {
         if (IsEmpty) return this;
@@ -87,7 +89,7 @@ internal sealed class SlotSet
         return new SlotSet(bits);
     }
 
-    /// <summary>The slots in the set, in ascending order.</summary>
+    /// <summary>Enumerates the slots in ascending order.</summary>
     public IEnumerable<int> Slots()
     {
         foreach (int slot in this) yield return slot;
@@ -95,7 +97,8 @@ internal sealed class SlotSet
 
     public Enumerator GetEnumerator() => new(_bits);
 
-    // Most results are nothing, or the same set: these allocate nothing, so an idle node makes no garbage of them.
+    // Intersects this set with (mask XOR flip). Most results are empty or equal to this set. Those cases return an
+    // existing instance, so that an idle node does not allocate.
     private SlotSet Masked(SlotSet mask, ulong flip)
     {
         Span<ulong> bits = stackalloc ulong[Words];
@@ -105,10 +108,11 @@ internal sealed class SlotSet
             (new Vector<ulong>(_bits, i) & wanted).CopyTo(bits[i..]);
         }
 
-        return !bits.ContainsAnyExcept(0UL) ? Empty : bits.SequenceEqual(_bits) ? this : new SlotSet(bits.ToArray());
+        if (!bits.ContainsAnyExcept(0UL)) return Empty;
+        return bits.SequenceEqual(_bits) ? this : new SlotSet(bits.ToArray());
     }
 
-    /// <summary>Goes through the slots in ascending order.</summary>
+    /// <summary>Enumerates the slots of a <see cref="SlotSet"/> in ascending order without allocating.</summary>
     public struct Enumerator(ulong[] bits)
     {
         private int _word = -1;

@@ -6,47 +6,62 @@ using System.Text;
 
 namespace Pinyon.Routing;
 
-/// <summary>Who owns each slot, and who is next: a pure function of the members' names and weights.</summary>
+/// <summary>
+/// Maps each hash slot to its preference list: the owner, followed by the fallback nodes. The table is a pure function
+/// of the members' names and weights.
+/// </summary>
 /// <remarks>
-/// Members are given as their index in <see cref="Members"/>. A slot's stand-in, which is also its first replica, is
-/// its owner in the table without its owner; the second replica is its owner in the table without these two; and so on.
-/// So the member that answers while the owner is away is the one that owns the slot once the owner is gone.
+/// Members are identified by their index in <see cref="Members"/>. A slot's first fallback node, which is also its
+/// first replica, is the member that would own the slot if the owner were removed. The second is the member that would
+/// own the slot if both were removed, and so on. The member that serves a slot while the owner is unreachable therefore
+/// becomes its owner when the old owner is removed.
 /// </remarks>
 internal sealed class SlotTable
 {
-    /// <summary>"There is no such member."</summary>
+    /// <summary>The member index that means "no such member".</summary>
     public const int None = -1;
 
     /// <summary>
-    /// For each unit of weight. More are more even, down to the grain of the slots (100 members have 164 each), at the
-    /// expense of time to build (3.5 ms for 51,200 of them) and of 8 bytes each.
+    /// The number of virtual nodes for each unit of a member's weight. More virtual nodes spread the slots more evenly,
+    /// up to the granularity of slots (100 members have 164 each), but cost build time (3.5 ms for 51,200) and 8 bytes
+    /// each.
     /// </summary>
     public const int VirtualNodes = 512;
 
-    /// <summary>Limits the ring to 40 MB. Above a total weight of 10,000, and each time it doubles, the virtual nodes
-    /// are halved. A change of members that crosses such a step moves slots between all of them.</summary>
+    /// <summary>
+    /// The maximum total number of virtual nodes, which limits the ring to 40 MB. The virtual nodes per member are
+    /// halved when the total weight exceeds 10,000, and again each time it doubles. A membership change that crosses
+    /// such a threshold moves slots between all members.
+    /// </summary>
     public const int MostVirtualNodes = 10_000 * VirtualNodes;
 
-    /// <summary>What a member may own, in percent of its share by weight. Lower is more even, and moves more.</summary>
+    /// <summary>
+    /// The maximum number of slots that a member may own, as a percentage of its fair share by weight. A lower cap
+    /// balances the slots better, but moves more slots when membership changes.
+    /// </summary>
     public const int CapPercent = 110;
 
-    // The first byte of what is fingerprinted: versions that deal differently must not take each other for equal.
+    // The version of the slot assignment algorithm. It is included in the ring checksum, so that nodes with different
+    // algorithms get different checksums.
     private const byte DealingVersion = 1;
 
     private const ushort Unknown = ushort.MaxValue;
 
-    // By fingerprint, as long as anything uses them: members that leave come back, and a process may have several
-    // nodes.
+    // Caches the tables that are still in use, by ring checksum. A table is reused when a member leaves and returns,
+    // and when one process hosts several nodes.
     private static readonly ConcurrentDictionary<ulong, WeakReference<SlotTable>> Known = new();
 
-    private readonly SlotTable _first;   // the one that others of the same fingerprint share; known while they live
+    // The table whose data this one shares. This reference keeps its weak cache entry alive.
+    private readonly SlotTable _first;
     private readonly CappedRing _ring;
     private readonly ushort[] _owners;
-    // By rank, from 1 (stand-ins), then by slot; found when first asked for, because that takes a dealing for each
-    // chain of members that a slot has. Threads may find the same one at the same time: they write the same number.
+    // The member indexes of the replicas, indexed by rank (starting at 1) and then by slot. Computed lazily, because
+    // each distinct preference list prefix needs its own slot assignment. Races are harmless: all threads write the
+    // same value.
     private readonly ushort[]?[] _replicas;
 
-    private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _places = new();   // as far as asked for
+    // Caches, for each member and rank, the slots in whose preference list the member has that rank.
+    private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _places = new();
 
     public SlotTable(MembershipSnapshot members, int capPercent = CapPercent)
     {
@@ -66,18 +81,25 @@ internal sealed class SlotTable
         _first = same;
         Members = members;
         Fingerprint = same.Fingerprint;
-        (_ring, _owners, _replicas, _places) = (same._ring, same._owners, same._replicas, same._places);
+        _ring = same._ring;
+        _owners = same._owners;
+        _replicas = same._replicas;
+        _places = same._places;
     }
 
     public MembershipSnapshot Members { get; }
 
-    /// <summary>Equal for equal sets of names and weights, on every machine. Addresses do not count.</summary>
+    /// <summary>
+    /// A checksum of the members' names and weights, which is the same on every machine. Addresses are not included.
+    /// </summary>
     public ulong Fingerprint { get; }
 
     public int OwnerOf(int slot) => _owners[slot];
 
-    /// <summary>The table of these members. It shares what was found for another one in use, if only addresses or
-    /// states of the members differ.</summary>
+    /// <summary>
+    /// Returns the slot table for a set of members. Reuses the computed assignments of a live table whose members
+    /// differ only in their addresses or states.
+    /// </summary>
     public static SlotTable Of(MembershipSnapshot members)
     {
         ulong fingerprint = FingerprintOf(members);
@@ -92,10 +114,16 @@ internal sealed class SlotTable
         return table;
     }
 
-    /// <summary>Who answers while a slot's owner is silent, or <see cref="None"/> without another member.</summary>
+    /// <summary>
+    /// Returns the index of the member that serves a slot while its owner is unreachable, or <see cref="None"/> if
+    /// there is no other member.
+    /// </summary>
     public int StandInOf(int slot) => MemberAt(slot, rank: 1);
 
-    /// <summary>The members that come after a slot's owner, in order; fewer than asked if there are no more.</summary>
+    /// <summary>
+    /// Returns the indexes of the first <paramref name="count"/> members after the owner in a slot's preference list,
+    /// or fewer if the cluster is too small.
+    /// </summary>
     public ImmutableArray<int> Replicas(int slot, int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
@@ -109,7 +137,8 @@ internal sealed class SlotTable
     }
 
     /// <summary>
-    /// The member at a place in a slot's order: at 0 its owner, at 1 its stand-in; <see cref="None"/> behind the last.
+    /// Returns the index of the member at a rank in a slot's preference list, where 0 is the owner and 1 is the first
+    /// fallback node. Returns <see cref="None"/> if the list is shorter.
     /// </summary>
     public int MemberAt(int slot, int rank)
     {
@@ -127,7 +156,10 @@ internal sealed class SlotTable
         return known != Unknown ? known : Find(slot, rank);
     }
 
-    /// <summary>The slots in whose order a member has a place; none if there is no such member.</summary>
+    /// <summary>
+    /// Returns the slots in whose preference list <paramref name="member"/> has the given rank. Returns the empty set
+    /// if the member is <see cref="None"/>.
+    /// </summary>
     public SlotSet At(int member, int rank) => member == None
         ? SlotSet.Empty
         : _places.GetOrAdd(
@@ -135,7 +167,8 @@ internal sealed class SlotTable
             static (place, table) => SlotSet.All.Where(slot => table.MemberAt(slot, place.Rank) == place.Member),
             this);
 
-    // One dealing answers for all slots that have the same members before this rank.
+    // Computes the member at a rank by reassigning the slots without the members of lower rank. The result is cached
+    // for all slots whose preference lists start with the same members.
     private int Find(int slot, int rank)
     {
         var before = new int[rank];
@@ -160,7 +193,8 @@ internal sealed class SlotTable
         return member;
     }
 
-    // A rank that another thread is just filling in may look unknown here; then that slot is left for later.
+    // Returns whether a slot's preference list starts with the given members. A rank that another thread is still
+    // filling in may appear unknown; that slot is then computed later.
     private bool StartsWith(int slot, int[] before)
     {
         for (int rank = 0; rank < before.Length; rank++)
@@ -186,7 +220,8 @@ internal sealed class SlotTable
         return Interlocked.CompareExchange(ref _replicas[rank], unknown, comparand: null) ?? unknown;
     }
 
-    //  version (1)  { length of name (4)  name in UTF-8  weight (4) } for each member in the order of names
+    // Hashes the algorithm version (1 byte) and then, for each member in name order, the name's length (4 bytes), the
+    // name in UTF-8 and the weight (4 bytes).
     private static ulong FingerprintOf(MembershipSnapshot members)
     {
         using var buffer = new MemoryStream();

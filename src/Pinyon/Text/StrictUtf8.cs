@@ -5,20 +5,22 @@ using System.Text.Unicode;
 
 namespace Pinyon.Text;
 
-/// <summary>Text as UTF-8, or an error that names the place where the text cannot be encoded.</summary>
+/// <summary>Encodes text as UTF-8, and rejects unpaired surrogates with an error that gives their position.</summary>
 /// <remarks>
-/// <see cref="Encoding.UTF8"/> replaces every half of a surrogate pair that stands alone with U+FFFD, so that different
-/// texts, cut inside a character, have the same bytes. For a key that means: two users share one entry. Everything that
-/// names something (keys, tags, groups, members) goes through this class; text for people may be replaced.
+/// <see cref="Encoding.UTF8"/> replaces each unpaired surrogate with U+FFFD, so different strings that were truncated
+/// inside a character can have the same bytes. Two users could then share one cache entry. All identifiers (keys, tags,
+/// group names and member names) are therefore encoded by this class. Display text may use replacement.
 /// </remarks>
 internal static class StrictUtf8
 {
     private const char FirstSurrogate = '\uD800';
     private const char LastSurrogate = '\uDFFF';
 
-    /// <summary>Encodes the text. Allocates nothing but the result.</summary>
-    /// <exception cref="ArgumentNullException">There is no text.</exception>
-    /// <exception cref="ArgumentException">The text has half a character; the message names its position.</exception>
+    /// <summary>Encodes <paramref name="text"/> as UTF-8. Allocates only the result.</summary>
+    /// <exception cref="ArgumentNullException">The text is null.</exception>
+    /// <exception cref="ArgumentException">
+    /// The text contains an unpaired surrogate. The message gives its position.
+    /// </exception>
     public static byte[] GetBytes(string text, [CallerArgumentExpression(nameof(text))] string? name = null)
     {
         ArgumentNullException.ThrowIfNull(text, name);
@@ -27,7 +29,10 @@ internal static class StrictUtf8
         return status is OperationStatus.Done ? bytes : throw new ArgumentException($"The text {FaultOf(text)}.", name);
     }
 
-    /// <summary>What keeps the text from being UTF-8, as the end of a sentence; null if nothing does.</summary>
+    /// <summary>
+    /// Describes the first unpaired surrogate in <paramref name="text"/>, as a phrase that completes "The text ...".
+    /// Returns null if the text can be encoded as UTF-8.
+    /// </summary>
     public static string? FaultOf(ReadOnlySpan<char> text)
     {
         int position = IndexOfFault(text);

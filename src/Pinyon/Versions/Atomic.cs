@@ -1,9 +1,11 @@
 namespace Pinyon.Versions;
 
-/// <summary>Numbers that many threads raise and that never fall.</summary>
+/// <summary>Lock-free helpers for values that several threads update and that must only increase.</summary>
 internal static class Atomic
 {
-    /// <summary>Makes a number at least as high as a value.</summary>
+    /// <summary>
+    /// Atomically sets <paramref name="place"/> to the maximum of its current value and <paramref name="value"/>.
+    /// </summary>
     public static void Raise(ref long place, long value)
     {
         long seen = Volatile.Read(ref place);

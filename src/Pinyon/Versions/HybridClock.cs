@@ -1,34 +1,42 @@
 namespace Pinyon.Versions;
 
 /// <summary>
-/// The clock that versions come from: milliseconds since 1970 and a counter, in one 64-bit number (R2).
+/// A hybrid logical clock that generates entry versions. A reading is a 64-bit number that combines Unix time in
+/// milliseconds with a counter.
 /// </summary>
 internal sealed class HybridClock
 {
-    // Layout: 48 bits of milliseconds, 16 bits of counter. Adding one to a full counter carries into the milliseconds,
-    // so the clock never waits and never repeats.
+    // A reading has 48 bits of milliseconds and 16 bits of counter. A full counter carries into the milliseconds, so
+    // the clock never waits and never repeats a value.
     //
-    // Two things move it: time, read from a monotonic source so that a wall clock that jumps moves nothing, and other
-    // members' clocks. A clock seen ahead of ours becomes our *lead*, and we go on running from there. (The classic
-    // hybrid clock stands still until the wall clock has caught up; ours keeps running, because not-after limits (R5)
-    // are read on it and a clock that stands still would let late writes in.)
+    // The clock advances with elapsed time and with the clocks of other members. Elapsed time comes from a monotonic
+    // source, so jumps of the wall clock have no effect. When another member's clock is ahead, this clock increases its
+    // offset to match and continues to run from there. The classic hybrid clock instead pauses until the wall clock
+    // catches up. That would not work here: write deadlines are compared with this clock, and a paused clock would
+    // accept writes after their deadline.
     //
-    // The lead is kept in ticks. Rounded to milliseconds, each member would add its own turn of the millisecond to the
-    // others', and the clock of n busy members would run n times as fast as time.
+    // The offset is stored in ticks. If it were rounded to milliseconds, each member would add its own millisecond
+    // boundary to those of the others, and the clock of n busy members would run n times too fast.
     //
-    // After Kulkarni, Demirbas et al., "Logical Physical Clocks" (2014).
+    // Based on Kulkarni, Demirbas et al., "Logical Physical Clocks" (2014).
 
     private const int CounterBits = 16;
 
-    /// <summary>A minute.</summary>
+    /// <summary>
+    /// The tolerated clock skew between members, in milliseconds (one minute). A remote clock that is further ahead is
+    /// counted in <see cref="TimesAhead"/>.
+    /// </summary>
     private const ulong TooFarAhead = 60_000;
 
-    /// <summary>A day: what other members can move this clock ahead of the wall clock.</summary>
+    /// <summary>
+    /// How far other members can advance this clock beyond the local wall clock, in milliseconds (one day).
+    /// </summary>
     private const ulong MostLead = 86_400_000;
 
     /// <summary>
-    /// A day and a minute: what this clock believes of others. More than it follows, so that of two members whose wall
-    /// clocks differ by less than a minute, neither can be moved to where the other does not believe it.
+    /// How far a remote reading may be ahead of the local wall clock and still be accepted, in milliseconds (one day
+    /// and one minute). This limit exceeds <see cref="MostLead"/> so that two members whose wall clocks differ by less
+    /// than a minute always accept each other's readings.
     /// </summary>
     private const ulong MostBelieved = MostLead + TooFarAhead;
 
@@ -46,10 +54,14 @@ internal sealed class HybridClock
         _lead = (ulong)(now - DateTimeOffset.UnixEpoch).Ticks;
     }
 
-    /// <summary>How often a clock more than a minute ahead of this machine's wall clock was seen.</summary>
+    /// <summary>
+    /// The number of times that another member's clock was more than a minute ahead of the local wall clock.
+    /// </summary>
     public long TimesAhead => Interlocked.Read(ref _timesAhead);
 
-    /// <summary>The present reading; nothing is issued.</summary>
+    /// <summary>
+    /// The current reading of the clock. Reading it does not generate a version or advance the clock.
+    /// </summary>
     public ulong Now => Math.Max(Volatile.Read(ref _last), Physical);
 
     private ulong Physical => ((ElapsedTicks + Volatile.Read(ref _lead)) / TimeSpan.TicksPerMillisecond) << CounterBits;
@@ -58,28 +70,31 @@ internal sealed class HybridClock
 
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>A reading <paramref name="time"/> later than another, or the last one that there can be.</summary>
+    /// <summary>Adds a duration to a clock reading, saturating at <see cref="ulong.MaxValue"/>.</summary>
     public static ulong Add(ulong clock, TimeSpan time)
     {
         ulong later = clock + ((ulong)time.TotalMilliseconds << CounterBits);
         return later < clock ? ulong.MaxValue : later;
     }
 
-    /// <summary>A reading <paramref name="time"/> earlier than another, or 0.</summary>
+    /// <summary>Subtracts a duration from a clock reading, saturating at zero.</summary>
     public static ulong Subtract(ulong clock, TimeSpan time)
     {
         ulong span = (ulong)time.TotalMilliseconds << CounterBits;
         return clock < span ? 0 : clock - span;
     }
 
-    /// <summary>The time from one reading to another, to the millisecond; never below zero.</summary>
+    /// <summary>
+    /// Returns the time between two clock readings in whole milliseconds, or zero if <paramref name="later"/> is not
+    /// after <paramref name="earlier"/>.
+    /// </summary>
     public static TimeSpan Between(ulong earlier, ulong later) => earlier >= later
         ? TimeSpan.Zero
         : TimeSpan.FromMilliseconds((later >> CounterBits) - (earlier >> CounterBits));
 
     /// <summary>
-    /// A version above every one issued or observed before, and above one that an entry has already. Behind the last
-    /// number there is none: from there on it stands still.
+    /// Generates a version that is greater than <paramref name="above"/> and than every version generated or observed
+    /// before. Saturates at <see cref="ulong.MaxValue"/>.
     /// </summary>
     public ulong Next(ulong above = 0)
     {
@@ -101,26 +116,28 @@ internal sealed class HybridClock
     }
 
     /// <summary>
-    /// Whether a reading or version of another member is no more than a day, and a minute for the difference of wall
-    /// clocks, ahead of this machine's wall clock.
+    /// Returns whether another member's clock reading or version is plausible: not ahead of this clock, or at most one
+    /// day and one minute ahead of the local wall clock. The extra minute allows for clock skew.
     /// </summary>
     public bool IsCredible(ulong seen) => seen <= Now || seen >> CounterBits <= WallMilliseconds + MostBelieved;
 
-    /// <summary>Never falls behind a reading that came from another member.</summary>
+    /// <summary>Advances this clock to a reading received from another member, if that reading is ahead.</summary>
     /// <remarks>
     /// <para>
-    /// One that is more than a day ahead of this machine's wall clock is counted but not followed: following it would
-    /// spread one member's wrong date to all of them, for as long as any of them runs.
+    /// A reading that fails <see cref="IsCredible"/> is counted in <see cref="TimesAhead"/> but otherwise ignored.
+    /// Adopting it would spread one member's wrong date to all members for as long as any of them runs.
     /// </para>
     /// <para>
-    /// One that is up to a minute beyond that is followed for the day alone. If both limits were the same, a reading at
-    /// the limit would be followed by one member, and not believed by another whose wall clock is a little behind.
+    /// An accepted reading advances the clock to at most one day ahead of the wall clock, one minute less than the
+    /// acceptance limit. If both limits were equal, one member could adopt a reading at the limit that is then rejected
+    /// by another member whose wall clock is slightly behind.
     /// </para>
     /// </remarks>
     public void Observe(ulong seen)
     {
         ulong now = Now;
-        if (seen == now) Atomic.Raise(ref _last, seen);   // otherwise it could be the next version here too
+        // Record an equal reading too, or this node could generate the same value as its next version.
+        if (seen == now) Atomic.Raise(ref _last, seen);
         if (seen <= now) return;
 
         if (seen >> CounterBits > WallMilliseconds + TooFarAhead)

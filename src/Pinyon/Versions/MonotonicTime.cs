@@ -1,14 +1,22 @@
 namespace Pinyon.Versions;
 
-/// <summary>Milliseconds since this node started: the unit of expiries and leases.</summary>
+/// <summary>
+/// A monotonic clock that counts milliseconds since this node started. Expiration times and leases are measured on this
+/// clock.
+/// </summary>
 internal sealed class MonotonicTime(TimeProvider time)
 {
     private readonly long _start = time.GetTimestamp();
 
-    /// <summary>Starts at 1, so that 0 can mean "never", and never goes back, whatever the wall clock does.</summary>
+    /// <summary>
+    /// The current time in milliseconds. The value starts at 1, so that 0 can mean "never", and is unaffected by
+    /// changes to the wall clock.
+    /// </summary>
     public long Now => (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMillisecond) + 1;
 
-    /// <summary>Completes when that moment has come, never earlier.</summary>
+    /// <summary>
+    /// Waits until <see cref="Now"/> has reached <paramref name="moment"/>, even if a timer fires early.
+    /// </summary>
     public async Task UntilAsync(long moment, CancellationToken cancellationToken)
     {
         for (long now = Now; now < moment; now = Now)

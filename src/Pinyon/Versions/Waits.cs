@@ -1,11 +1,14 @@
 namespace Pinyon.Versions;
 
-/// <summary>Waits whose end is no error.</summary>
+/// <summary>Extension methods that wait for a task without treating a timeout as an error.</summary>
 internal static class Waits
 {
-    /// <summary>Waits for a task, or for a time. The task's own exception is not thrown.</summary>
-    /// <returns>Whether the task has ended.</returns>
-    /// <exception cref="OperationCanceledException">The wait was cancelled first.</exception>
+    /// <summary>
+    /// Waits up to <paramref name="limit"/> for a task to complete. Does not throw if the task fails or the wait times
+    /// out.
+    /// </summary>
+    /// <returns>True if the task has completed, successfully or not.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled before the task completed.</exception>
     public static async ValueTask<bool> EndsWithinAsync(
         this Task task, TimeSpan limit, TimeProvider time, CancellationToken cancellationToken)
     {
