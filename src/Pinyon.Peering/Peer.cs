@@ -5,17 +5,23 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering;
 
-/// <summary>A member: short requests reach it by lane, long ones in bulk. The request's size alone decides.</summary>
+/// <summary>
+/// Sends requests to one member: small requests over the peer connection, and large ones over the HTTP/2 bulk
+/// connection. Only the request's size determines the route.
+/// </summary>
 /// <remarks>
-/// The lane connects with the first request, and again after a failure. A reply that is too long for it waits at the
-/// member, and is fetched in bulk.
+/// The peer connection opens on the first request and reopens after a failure. If a reply is too large for the peer
+/// connection, the member defers it and this class fetches it over the bulk connection.
 /// </remarks>
 internal sealed class Peer : IPeer
 {
-    /// <summary>Requests with more bytes would delay those behind them.</summary>
+    /// <summary>
+    /// The maximum size in bytes of a request on the peer connection. Larger requests would delay the requests queued
+    /// behind them.
+    /// </summary>
     private const int MaxBytes = 64 << 10;
 
-    /// <summary>What an item has besides its key, its value and its tags, at least.</summary>
+    /// <summary>The minimum encoded size of an item in bytes, excluding its key, value and tags.</summary>
     private const int ItemBytes = 16;
 
     private readonly Member _member;
@@ -29,12 +35,15 @@ internal sealed class Peer : IPeer
     private LaneClient? _lane;
     private bool _isDisposed;
 
-    /// <param name="member">The member.</param>
-    /// <param name="options">Limits of lanes.</param>
-    /// <param name="carry">Connects a lane to the member and carries it until it ends.</param>
-    /// <param name="bulk">For what is long; closed with the peer.</param>
-    /// <param name="observer">Learns how requests end.</param>
-    /// <param name="closed">Called when the peer is disposed.</param>
+    /// <summary>Creates a client for one member without connecting to it.</summary>
+    /// <param name="member">The member to send requests to.</param>
+    /// <param name="options">The limits and timeouts of peer connections.</param>
+    /// <param name="carry">
+    /// Connects a new <see cref="LaneClient"/> to the member, and reads from its socket until the connection closes.
+    /// </param>
+    /// <param name="bulk">The client for large messages. Disposed together with this object.</param>
+    /// <param name="observer">Notified when connections open and requests complete.</param>
+    /// <param name="closed">Called when this object is disposed.</param>
     public Peer(
         Member member,
         LaneOptions options,
@@ -59,7 +68,10 @@ internal sealed class Peer : IPeer
             ? Lane.AskAsync(request, timeout, cancellationToken)
             : AskInBulkAsync(request, timeout, cancellationToken);
 
-    /// <summary>Whether this is the way to the node to which gossip goes.</summary>
+    /// <summary>
+    /// Returns whether this client's member is the gossip recipient <paramref name="receiver"/>, comparing name,
+    /// address and run ID.
+    /// </summary>
     public bool Serves(GossipPeer receiver) =>
         _member.Name == receiver.Name && _member.Address == receiver.Address && _member.Instance == receiver.Instance;
 
@@ -99,7 +111,7 @@ internal sealed class Peer : IPeer
         for (int i = 0; i < items.Length && bytes <= maxBytes; i++)
         {
             PeerItem item = items[i];
-            if (item.Stream is not null) return false;   // it is long
+            if (item.Stream is not null) return false; // Only large values are streamed.
             bytes += item.Key.Bytes.Length + item.Value.Length;
             if (i > 0) bytes += ItemBytes;
             if (item.Tags.IsDefaultOrEmpty) continue;

@@ -3,15 +3,20 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering;
 
-/// <summary>Makes the exceptions of failed requests, with a message that names the member.</summary>
+/// <summary>
+/// Creates <see cref="PeerException"/> instances whose messages include the member's name and address.
+/// </summary>
 internal static class PeerFailureText
 {
-    /// <param name="failure">Which kind.</param>
-    /// <param name="member">The member that was asked.</param>
-    /// <param name="reason">Why, as the end of a sentence; empty = the kind says it all.</param>
-    /// <param name="inner">The transport's own error.</param>
-    /// <param name="wasNeverSent">The member has certainly not seen the request.</param>
-    /// <param name="wasOfReply">The request may have been carried out, and its reply could not be taken.</param>
+    /// <summary>Creates the exception for a failed request to a member.</summary>
+    /// <param name="failure">The category of the failure.</param>
+    /// <param name="member">The member that the request was addressed to.</param>
+    /// <param name="reason">A lowercase phrase that is appended to the message, or empty for no details.</param>
+    /// <param name="inner">The underlying transport error, if any.</param>
+    /// <param name="wasNeverSent">Whether the member has certainly not received the request.</param>
+    /// <param name="wasOfReply">
+    /// Whether receiving the reply failed, so that the member may have executed the request.
+    /// </param>
     public static PeerException Make(
         PeerFailure failure,
         Member member,
@@ -23,10 +28,10 @@ internal static class PeerFailureText
         string words = failure switch
         {
             PeerFailure.Unreachable => "is unreachable",
-            PeerFailure.TimedOut => "did not answer within the time of the request",
-            PeerFailure.Busy => "is busy, or this node is",
-            PeerFailure.TooLarge => "exchanges no message of this size",
-            _ => "gave no usable answer",
+            PeerFailure.TimedOut => "did not reply within the request timeout",
+            PeerFailure.Busy => "is busy, or this node is overloaded",
+            PeerFailure.TooLarge => "cannot exchange a message of this size",
+            _ => "did not send a valid reply",
         };
         string end = reason.Length == 0 ? "" : $": {reason}";
         return new PeerException(failure, $"{member.Name} ({member.Address}) {words}{end}", inner)
@@ -39,12 +44,13 @@ internal static class PeerFailureText
     public static PeerException WrongCount(Member member, int results, int items) =>
         Make(PeerFailure.Broken, member, $"it sent {results} results for {items} items");
 
-    /// <summary>Says why a connection failed, as the end of a sentence.</summary>
+    /// <summary>Describes a connection error as a lowercase phrase that can be appended to an error message.</summary>
     public static string Describe(Exception fault)
     {
         if (fault is SocketException { SocketErrorCode: SocketError.TryAgain }) return "the host name does not resolve";
 
-        // The code's own text: that of the exception may add the address, which the sentence has already.
+        // Use the standard text of the socket error code. The exception's own message may include the address, which
+        // the surrounding message already contains.
         string words = fault is SocketException socket
             ? new SocketException((int)socket.SocketErrorCode).Message
             : fault.Message;

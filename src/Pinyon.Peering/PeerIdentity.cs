@@ -7,14 +7,20 @@ using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering;
 
-/// <summary>Proves to other members that this node belongs to the cluster, and checks that they do: TLS 1.3, with
-/// certificates on both sides.</summary>
+/// <summary>
+/// The credentials with which cluster members authenticate each other and encrypt their connections, using mutual TLS
+/// 1.3.
+/// </summary>
 /// <remarks>
-/// Its files are read every second, and new connections use what they contain; those that are open stay open.
+/// The credential files are checked for changes every second. New connections use the latest credentials, and existing
+/// connections stay open.
 /// </remarks>
 internal sealed class PeerIdentity : IDisposable
 {
-    /// <summary>The longest file. Some devices have no end, and the files are read every second.</summary>
+    /// <summary>
+    /// The maximum size of a credential file in bytes. The files are read every second, and a path could name an
+    /// endless device such as /dev/zero.
+    /// </summary>
     private const int MaxFileBytes = 1 << 20;
 
     private readonly WatchedFiles<Credentials> _credentials;
@@ -35,15 +41,19 @@ internal sealed class PeerIdentity : IDisposable
             : throw new InvalidDataException($"{path} is longer than {MaxFileBytes} bytes");
     }
 
-    /// <summary>Members are those that know a secret, which is never sent: each process makes a fresh key.</summary>
+    /// <summary>
+    /// Creates an identity from a secret that all members share. The secret is never transmitted: each process
+    /// generates a new key pair and uses the secret to authenticate its certificate.
+    /// </summary>
     /// <param name="name">This member's name.</param>
     /// <param name="file">
-    /// A file with the secret: at least 32 hexadecimal digits from a random source, on one line. To change it, add the
-    /// new one on a second line at all members, then exchange the lines at all, then remove the old one.
+    /// The path of a file that contains the secret: at least 32 random hexadecimal digits on one line. To rotate the
+    /// secret, add the new one as a second line on all members, then swap the lines on all members, and then remove the
+    /// old one.
     /// </param>
-    /// <param name="loggers">Where a change of the file is logged; null: nowhere.</param>
-    /// <param name="time">The clock that says when to read it again.</param>
-    /// <exception cref="InvalidDataException">The file cannot be used; the message says why.</exception>
+    /// <param name="loggers">Receives a log message when the file changes. Null disables logging.</param>
+    /// <param name="time">The clock for polling the file. Defaults to the system clock.</param>
+    /// <exception cref="InvalidDataException">The file cannot be read or is invalid.</exception>
     public static PeerIdentity FromSecret(
         string name, string file, ILoggerFactory? loggers = null, TimeProvider? time = null)
     {
@@ -53,12 +63,15 @@ internal sealed class PeerIdentity : IDisposable
         return new([file], read => SecretCredentials.Read(name, read[0], clock.GetUtcNow()), loggers, clock);
     }
 
-    /// <summary>Members are those with a certificate of the cluster's own CA. Their name is a DNS name in it.</summary>
+    /// <summary>
+    /// Creates an identity from a certificate issued by the cluster's own CA. Each member's name must be a DNS name in
+    /// its certificate.
+    /// </summary>
     /// <param name="name">This member's name.</param>
-    /// <param name="files">Where the certificate, its key and the CA are.</param>
-    /// <param name="loggers">Where a change of the files is logged; null: nowhere.</param>
-    /// <param name="time">The clock that says when to read them again.</param>
-    /// <exception cref="InvalidDataException">The files cannot be used; the message says why.</exception>
+    /// <param name="files">The paths of the certificate, its private key and the CA certificate.</param>
+    /// <param name="loggers">Receives a log message when the files change. Null disables logging.</param>
+    /// <param name="time">The clock for polling the files. Defaults to the system clock.</param>
+    /// <exception cref="InvalidDataException">A file cannot be read or is invalid.</exception>
     public static PeerIdentity FromCertificate(
         string name, PeerCertificateFiles files, ILoggerFactory? loggers = null, TimeProvider? time = null)
     {
@@ -71,10 +84,13 @@ internal sealed class PeerIdentity : IDisposable
             time ?? TimeProvider.System);
     }
 
-    /// <summary>Stops reading the files.</summary>
+    /// <summary>Stops watching the credential files for changes.</summary>
     public void Dispose() => _credentials.Dispose();
 
-    /// <summary>How to take a connection that may be of a lane or of HTTP/2.</summary>
+    /// <summary>
+    /// Creates the TLS options for accepting a peer connection or an HTTP/2 bulk connection. The client must present a
+    /// member's certificate.
+    /// </summary>
     internal SslServerAuthenticationOptions ForServer()
     {
         Credentials credentials = _credentials.Current;
@@ -84,19 +100,23 @@ internal sealed class PeerIdentity : IDisposable
             ClientCertificateRequired = true,
             EnabledSslProtocols = PeerProtocols.Tls,
             ApplicationProtocols = [PeerProtocols.Lane, SslApplicationProtocol.Http2],
-            AllowTlsResume = false,   // it would outlive the certificate that it began with
+            AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.MakePolicy(),
             RemoteCertificateValidationCallback = (_, shown, chain, _) => Check(credentials, shown, chain, name: null),
         };
     }
 
-    /// <summary>How to open a connection to a member, which must prove its name; null = any member will do.</summary>
+    /// <summary>
+    /// Creates the TLS options for connecting to a member. The server's certificate must be issued for
+    /// <paramref name="name"/>, or for any member if the name is null.
+    /// </summary>
     internal SslClientAuthenticationOptions ForClient(string? name, SslApplicationProtocol protocol)
     {
         Credentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
         {
-            TargetHost = "",   // it would be sent in the clear, and the callback checks the name
+            // The host name (SNI) would be sent unencrypted. The validation callback checks the name instead.
+            TargetHost = "",
             ClientCertificateContext = credentials.Own,
             EnabledSslProtocols = PeerProtocols.Tls,
             ApplicationProtocols = [protocol],
@@ -106,12 +126,15 @@ internal sealed class PeerIdentity : IDisposable
         };
     }
 
-    /// <exception cref="AuthenticationException">The other side is no member, or another one than expected.</exception>
+    /// <summary>Validates the remote certificate during the TLS handshake. Returns true or throws.</summary>
+    /// <exception cref="AuthenticationException">
+    /// The certificate does not belong to a member, or not to the member <paramref name="name"/>.
+    /// </exception>
     private static bool Check(Credentials credentials, X509Certificate? shown, X509Chain? chain, string? name)
     {
         if (shown is not X509Certificate2 certificate || chain is null)
         {
-            throw new AuthenticationException("it showed no certificate");
+            throw new AuthenticationException("the peer presented no certificate");
         }
 
         IReadOnlyList<string> names = credentials.FindNames(certificate, chain);

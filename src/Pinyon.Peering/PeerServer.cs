@@ -16,19 +16,28 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering;
 
-/// <summary>The port on which a node answers its peers: lanes, and HTTP/2.</summary>
+/// <summary>
+/// Listens on the peer port and serves requests from other cluster members, over both framed peer connections and
+/// HTTP/2.
+/// </summary>
 /// <remarks>
-/// It is a server of its own beside the application's, if there is one. So no other endpoint of the process reaches the
-/// peer service, whatever protocol it speaks; the application keeps the addresses, limits and middleware that it has;
-/// and a process without a web server can be a member too.
+/// The server is separate from the application's own web server. As a result, no other endpoint of the process exposes
+/// the peer service, the application's addresses, limits and middleware are unaffected, and a process without a web
+/// server can be a member.
 /// </remarks>
 internal sealed class PeerServer : IAsyncDisposable
 {
-    // Windows of 1 MB a stream and 8 MB a connection let one large value travel without stops and a thousand small
-    // requests share a connection; more would raise what a peer can make this node hold before anything reads it.
-    // Members hold one or a few connections to each other; beyond the limit, the oldest are closed, strangers' first.
+    // The HTTP/2 flow-control windows are 1 MB per stream and 8 MB per connection. That is enough to transfer one large
+    // value without pauses, or a thousand small requests on one connection. Larger windows would let a peer make this
+    // node buffer more unread data.
+    //
+    // Members need only a few connections to each other. When the connection limit is reached, the oldest connection is
+    // closed, starting with unauthenticated ones.
 
-    /// <summary>Calls of all connections together; each takes 25 KB, whatever it asks.</summary>
+    /// <summary>
+    /// The maximum number of concurrent gRPC calls across all bulk connections. Each call uses about 25 KB, regardless
+    /// of its request.
+    /// </summary>
     private const int MaxCalls = 2_000;
 
     private readonly LanePort _port;
@@ -40,11 +49,15 @@ internal sealed class PeerServer : IAsyncDisposable
     private readonly KestrelServer _kestrel;
     private PeerDoor? _door;
 
-    /// <summary>Prepares the port; nothing listens yet.</summary>
-    /// <param name="node">The node that answers.</param>
-    /// <param name="endpoint">Where to listen; port 0 takes a free one.</param>
-    /// <param name="options">Limits of messages, the same as the transport's.</param>
-    /// <param name="loggers">Where connections that were ended are logged; null: nowhere.</param>
+    /// <summary>Creates the server. Call <see cref="StartAsync"/> to start listening.</summary>
+    /// <param name="node">The node that handles the requests.</param>
+    /// <param name="endpoint">The address to listen on. Port 0 selects a free port.</param>
+    /// <param name="options">
+    /// The limits and credentials. Use the same options as for the <see cref="PeerTransport"/>.
+    /// </param>
+    /// <param name="loggers">
+    /// Receives log messages about rejected and closed connections. Null disables logging.
+    /// </param>
     public PeerServer(
         PinyonNode node, IPEndPoint endpoint, PeeringOptions? options = null, ILoggerFactory? loggers = null)
         : this(
@@ -69,7 +82,8 @@ internal sealed class PeerServer : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         Parked = new ParkedReplies(options.TimeProvider);
-        var logger = new QuietLogger(loggers.CreateLogger<PeerDoor>());   // an exception would end the door's thread
+        // Suppress exceptions from the logger, which would terminate the listener's thread.
+        var logger = new QuietLogger(loggers.CreateLogger<PeerDoor>());
         _port = new LanePort(handler, Parked, logger, options.TimeProvider)
         {
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
@@ -85,10 +99,16 @@ internal sealed class PeerServer : IAsyncDisposable
         EndPoint = endpoint;
     }
 
-    /// <summary>Where it listens; with a port other than 0 once it was started.</summary>
+    /// <summary>
+    /// The address that the server listens on. If port 0 was requested, this has the actual port once the server has
+    /// started.
+    /// </summary>
     public IPEndPoint EndPoint { get; private set; }
 
-    /// <summary>What others have of it.</summary>
+    /// <summary>
+    /// The current connection counts and memory usage of the peer port, and the totals of closed connections and
+    /// rejected requests.
+    /// </summary>
     public PortStatistics Statistics => new()
     {
         Arriving = _door?.Arriving ?? 0,
@@ -100,19 +120,26 @@ internal sealed class PeerServer : IAsyncDisposable
         LaneBytes = _port.Memory.Bytes,
     };
 
-    /// <summary>Replies that were too long for their lanes.</summary>
+    /// <summary>
+    /// The replies that were too large for a peer connection and are waiting to be fetched over a bulk connection.
+    /// </summary>
     internal ParkedReplies Parked { get; }
 
-    /// <summary>Lists the members, for whose addresses places are kept if there is no identity.</summary>
+    /// <summary>
+    /// Returns the current members. Without TLS, connections from their addresses get priority when the connection
+    /// limit is reached.
+    /// </summary>
     internal Func<IEnumerable<Member>> Members { get; init; } = static () => [];
 
-    /// <summary>A socket that listens at the endpoint already; null: the start makes one.</summary>
+    /// <summary>
+    /// A socket that is already listening on the endpoint, or null to create one when the server starts.
+    /// </summary>
     internal Socket? Listener { get; init; }
 
-    /// <summary>Begins to listen.</summary>
-    /// <exception cref="IOException">The address is in use.</exception>
+    /// <summary>Starts listening for connections from other members.</summary>
+    /// <exception cref="IOException">The address is already in use.</exception>
     /// <exception cref="InvalidOperationException">
-    /// Non-members could connect, and neither <see cref="PeeringOptions.Identity"/> nor
+    /// The address is not a loopback address, and neither <see cref="PeeringOptions.Identity"/> nor
     /// <see cref="PeeringOptions.InsecurePeers"/> is set.
     /// </exception>
     public Task StartAsync(CancellationToken cancellationToken = default)
@@ -122,7 +149,7 @@ internal sealed class PeerServer : IAsyncDisposable
             if (!_options.InsecurePeers)
             {
                 throw new InvalidOperationException($"Everyone who can connect to {EndPoint} could read and write all "
-                    + "entries: give all members a secret file or certificates, or allow it with "
+                    + "entries. Configure a secret file or certificates on all members, or accept the risk with "
                     + $"{nameof(PeeringOptions.InsecurePeers)}.");
             }
 
@@ -133,15 +160,15 @@ internal sealed class PeerServer : IAsyncDisposable
         return _kestrel.StartAsync(_application, cancellationToken);
     }
 
-    /// <summary>Takes no new connections, and waits for the requests under way.</summary>
-    /// <param name="cancellationToken">Ends the wait; then the connections are closed.</param>
+    /// <summary>Stops accepting connections and waits for in-flight requests to complete.</summary>
+    /// <param name="cancellationToken">Stops the wait and closes the remaining connections.</param>
     public Task StopAsync(CancellationToken cancellationToken = default)
     {
         _application.StopApplication();
         return _kestrel.StopAsync(cancellationToken);
     }
 
-    /// <summary>Closes the port and all its connections.</summary>
+    /// <summary>Stops listening and closes all connections immediately.</summary>
     public async ValueTask DisposeAsync()
     {
         await StopAsync(new CancellationToken(canceled: true));
@@ -161,7 +188,8 @@ internal sealed class PeerServer : IAsyncDisposable
         var options = new KestrelServerOptions
         {
             AddServerHeader = false,
-            AllowAlternateSchemes = true,   // it cannot see whether there is TLS
+            // TLS is terminated before Kestrel sees the connection, so Kestrel cannot know the scheme.
+            AllowAlternateSchemes = true,
             ApplicationServices = _application.Services,
         };
         options.Limits.Http2.MaxStreamsPerConnection = CallPlaces.MostOfOne;
@@ -198,11 +226,15 @@ internal sealed class PeerServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether places are kept for a connection: for those that proved who they are, else for the addresses of
-    /// members.</summary>
+    /// <summary>
+    /// Returns whether a connection counts as a member's for the connection limit. With TLS, every established
+    /// connection does; without TLS, the remote address must be a member's.
+    /// </summary>
     private bool IsMember(EndPoint? from) => _options.Identity is not null || _members.Contains(from);
 
-    /// <summary>Has Kestrel take the connections that a <see cref="PeerDoor"/> leaves to it.</summary>
+    /// <summary>
+    /// Makes Kestrel accept its HTTP/2 connections from a <see cref="PeerDoor"/> instead of opening its own socket.
+    /// </summary>
     private sealed class Doors(PeerServer server) : IConnectionListenerFactory
     {
         public ValueTask<IConnectionListener> BindAsync(

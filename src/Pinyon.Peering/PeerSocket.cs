@@ -3,16 +3,22 @@ using System.Net.Sockets;
 
 namespace Pinyon.Peering;
 
-/// <summary>Connects to the port of members, encrypted if there is an identity.</summary>
-/// <remarks>Lanes that carry requests connect by themselves: each blocks a thread of its own.</remarks>
+/// <summary>
+/// Opens connections to another node's peer port asynchronously, with TLS if an identity is configured.
+/// </summary>
+/// <remarks>
+/// Peer connections that carry requests do not use this class, because each of them connects synchronously on its
+/// dedicated thread.
+/// </remarks>
 internal static class PeerSocket
 {
-    /// <param name="to">Where the port is.</param>
-    /// <param name="identity">Proves who both sides are; null = nothing is encrypted.</param>
-    /// <param name="name">The member that has to answer; null = any member will do.</param>
-    /// <param name="protocol">What the connection will carry.</param>
-    /// <param name="cancellationToken">Cancels the attempt.</param>
-    /// <returns>The connection, which ends with the stream.</returns>
+    /// <summary>Connects to a peer port and performs the TLS handshake if <paramref name="identity"/> is set.</summary>
+    /// <param name="to">The address of the peer port.</param>
+    /// <param name="identity">The credentials for mutual TLS, or null for an unencrypted connection.</param>
+    /// <param name="name">The member name that the server must authenticate as, or null to accept any member.</param>
+    /// <param name="protocol">The application protocol to negotiate with ALPN.</param>
+    /// <param name="cancellationToken">Cancels the connection attempt.</param>
+    /// <returns>A stream that owns the connection.</returns>
     public static async ValueTask<Stream> ConnectAsync(
         HostPort to,
         PeerIdentity? identity,

@@ -14,11 +14,14 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering;
 
-/// <summary>Reaches peers by a lane and over gRPC, one or a few connections to each.</summary>
+/// <summary>
+/// The network transport for requests to other cluster members. It opens one framed TCP connection to each member for
+/// small requests, and gRPC connections for large ones.
+/// </summary>
 /// <remarks>
-/// A lane with calls on it is pinged after half a second of silence, and given up when a second passes without an
-/// answer, so a frozen or cut-off peer fails its calls within one and a half seconds, whatever their own deadlines
-/// (R6).
+/// A peer connection with pending requests is pinged after 0.5 seconds without incoming data, and closed if nothing
+/// arrives for another second. Requests to a frozen or partitioned member therefore fail within 1.5 seconds, regardless
+/// of their own deadlines.
 /// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
 {
@@ -26,16 +29,16 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
 
     private readonly PeeringOptions _options;
     private readonly LaneOptions _lanes;
-    // The system's clock, whatever the options say: it measures how long threads are blocked, not how long calls take.
+    // Always uses the system clock, not the one in the options, because it measures how long real threads are blocked.
     private readonly LaneWatch _watch = new(TimeProvider.System);
     private readonly ConcurrentDictionary<Peer, bool> _peers = [];
     private readonly GossipClient _gossip;
 
-    /// <summary>Makes a transport without any connection yet.</summary>
-    /// <param name="options">Limits and clock.</param>
+    /// <summary>Creates a transport. Connections are opened on demand.</summary>
+    /// <param name="options">The limits, credentials and clock.</param>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// A limit that is zero or negative, a connect timeout of more than a day, or less room for all messages than for
-    /// one.
+    /// A limit is zero or negative, <see cref="PeeringOptions.ConnectTimeout"/> exceeds one day, or
+    /// <see cref="PeeringOptions.MaxInFlightBytes"/> is less than <see cref="PeeringOptions.MaxMessageBytes"/>.
     /// </exception>
     public PeerTransport(PeeringOptions options)
     {
@@ -48,7 +51,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
             throw new ArgumentOutOfRangeException(
                 nameof(options),
                 options.MaxInFlightBytes,
-                $"{nameof(options.MaxInFlightBytes)} must have room for one message of "
+                $"{nameof(options.MaxInFlightBytes)} must be at least "
                     + $"{nameof(options.MaxMessageBytes)}, {options.MaxMessageBytes} bytes.");
         }
 
@@ -65,22 +68,22 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
         };
     }
 
-    /// <summary>The bound on the messages of this process, both ways.</summary>
+    /// <summary>The limits on the memory that this process uses for large messages, both sent and received.</summary>
     internal MessageBudgets Budgets { get; }
 
     /// <inheritdoc/>
     MessageBudgets IPeerTransport.Budgets => Budgets;
 
-    /// <summary>Members that this transport has a way to now.</summary>
+    /// <summary>The number of member clients that this transport has created and that have not been disposed.</summary>
     internal int Peers => _peers.Count;
 
-    /// <summary>Finds the members by gossip, over their ports.</summary>
+    /// <summary>Creates a membership provider that discovers members by gossiping over their peer ports.</summary>
     /// <remarks>
-    /// Give it to the node as its <see cref="PinyonNodeOptions.Membership"/>: the node's <see cref="PeerServer"/> hands
-    /// on what others send.
+    /// Assign the result to <see cref="PinyonNodeOptions.Membership"/>. The node's <see cref="PeerServer"/> then passes
+    /// incoming gossip to the provider.
     /// </remarks>
-    /// <param name="gossip">This node, and where others may be.</param>
-    /// <param name="loggers">Where trouble is logged; null: nowhere.</param>
+    /// <param name="gossip">This node's identity and the seed addresses.</param>
+    /// <param name="loggers">Receives log messages about gossip problems. Null disables logging.</param>
     public GossipMembership Join(GossipOptions gossip, ILoggerFactory? loggers = null)
     {
         ArgumentNullException.ThrowIfNull(gossip);
@@ -90,7 +93,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
             gossip with { Self = gossip.Self with { Instance = instance } }, _gossip, _options.TimeProvider, logger);
     }
 
-    /// <summary>Closes all connections; calls on them end as unreachable.</summary>
+    /// <summary>Closes all connections. Pending requests fail as unreachable.</summary>
     public void Dispose()
     {
         foreach (Peer peer in _peers.Keys) peer.Dispose();

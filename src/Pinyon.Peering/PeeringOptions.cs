@@ -1,51 +1,57 @@
 namespace Pinyon.Peering;
 
-/// <summary>How a member talks to its peers.</summary>
+/// <summary>Timeouts, limits and credentials for the connections between cluster members.</summary>
 internal sealed record PeeringOptions
 {
     /// <summary>
-    /// How long a TCP connection to a peer may take to be established; at most a day, default 1 s. Higher tolerates
-    /// slower networks, at the expense of noticing a dead host later.
+    /// The timeout for establishing a TCP connection to another member. The default is 1 second and the maximum is one
+    /// day. A higher value tolerates slower networks, but detects a dead host later.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The longest message, sent or received, in bytes; default 72 MB: the largest value, 64 MB, and what travels with
-    /// it. It must be the same on all members: what one may send, the others must take.
+    /// The maximum size of a sent or received message, in bytes. The default of 72 MB fits the largest value (64 MB)
+    /// and its metadata. Use the same value on all members, so that each accepts whatever the others send.
     /// </summary>
     public int MaxMessageBytes { get; init; } = 72 << 20;
 
     /// <summary>
-    /// Bytes of messages above 64 KB that this process has in memory at once, at least <see cref="MaxMessageBytes"/>;
-    /// default 128 MB. A quarter each is for requests sent, requests taken, replies sent and replies taken; a message
-    /// longer than its quarter travels alone. A message that does not fit waits until its request's deadline, and then
-    /// fails as busy. Higher lets more large values travel at once, at the expense of memory outside the budget: a
-    /// message takes up to twice its length while it is encoded or decoded.
+    /// The message budget: the maximum total size, in bytes, of the messages larger than 64 KB that this process holds
+    /// in memory. The default is 128 MB, and the minimum is <see cref="MaxMessageBytes"/>.
     /// </summary>
+    /// <remarks>
+    /// Sent requests, received requests, sent replies and received replies each get a quarter. A message that is larger
+    /// than its quarter is transferred alone. A message that does not fit waits until its request's deadline and then
+    /// fails as busy. A higher value allows more concurrent large transfers, but uses more memory outside the cache's
+    /// own budget: a message needs up to twice its length while it is encoded or decoded.
+    /// </remarks>
     public long MaxInFlightBytes { get; init; } = 128 << 20;
 
     /// <summary>
-    /// How members prove that they belong to the cluster, and encrypt what they exchange; on all members or on none.
-    /// Null, the default: they do not, and a node listens on loopback addresses only.
+    /// The credentials with which members authenticate each other and encrypt their traffic. Set this on all members or
+    /// on none. If null (the default), traffic is unauthenticated and the node may listen only on loopback addresses,
+    /// unless <see cref="InsecurePeers"/> is set.
     /// </summary>
     public PeerIdentity? Identity { get; init; }
 
     /// <summary>
-    /// Lets a node without an <see cref="Identity"/> listen on every address. Everyone who can connect to it can then
-    /// read and write all entries.
+    /// Allows a node without an <see cref="Identity"/> to listen on non-loopback addresses. Anyone who can connect to
+    /// the node can then read and write all entries.
     /// </summary>
     public bool InsecurePeers { get; init; }
 
     /// <summary>
-    /// Connections of each kind that the port of members has open at once: lanes, those for large messages, and new
-    /// ones; default 1,000. Members have a few each. Higher serves larger clusters, at the expense of file descriptors
-    /// and threads that non-members can take.
+    /// The maximum number of open connections on the peer port, applied separately to peer connections, bulk
+    /// connections and connections that are still in their handshake. The default is 1,000, and each member needs only
+    /// a few. A higher value supports larger clusters, but lets non-members consume more file descriptors and threads.
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 
-    /// <summary>The clock for the deadlines of calls.</summary>
+    /// <summary>The clock for request deadlines and timeouts. Defaults to the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>The clock by which gRPC counts deadlines: the system's, except in a simulated world.</summary>
+    /// <summary>
+    /// The clock that gRPC uses for absolute deadlines. This is the system clock except in simulation tests.
+    /// </summary>
     internal TimeProvider GrpcTime { get; init; } = TimeProvider.System;
 }

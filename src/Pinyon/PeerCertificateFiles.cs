@@ -1,7 +1,9 @@
 namespace Pinyon;
 
-/// <summary>The PEM files of a member's certificate.</summary>
-/// <param name="Certificate">The certificate, followed by those between it and the CA, if there are any.</param>
-/// <param name="Key">Its private key.</param>
-/// <param name="Authority">The CA; two, while the cluster changes from one to the other.</param>
+/// <summary>The paths of the PEM files that a member uses for mutual TLS with other members.</summary>
+/// <param name="Certificate">The file with the member's certificate, followed by any intermediate certificates.</param>
+/// <param name="Key">The file with the certificate's private key.</param>
+/// <param name="Authority">
+/// The file with the CA certificate. During a CA rotation it contains both the old and the new one.
+/// </param>
 public sealed record PeerCertificateFiles(string Certificate, string Key, string Authority);

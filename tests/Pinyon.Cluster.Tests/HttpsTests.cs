@@ -57,9 +57,9 @@ public sealed class HttpsTests : IAsyncLifetime
         X509Certificate2 next = _authority.Issue("localhost");
 
         Write(next);
-        await _node.Process.LineAsync("changed, and the new content is used", Cancellation);
+        await _node.Process.LineAsync("Reloaded the changed credential files", Cancellation);
         await File.WriteAllTextAsync(PathOf("node.pem"), "nonsense", Cancellation);
-        await _node.Process.LineAsync("cannot be used, and the old content stays valid", Cancellation);
+        await _node.Process.LineAsync("cannot be used; the previous credentials stay in effect", Cancellation);
 
         using HttpClient client = Connect(shown => shown.Thumbprint.ShouldBe(next.Thumbprint));
         (await client.GetStringAsync(new Uri(Address, "pine"), Cancellation)).ShouldBe("""{"pine": "nut"}""");

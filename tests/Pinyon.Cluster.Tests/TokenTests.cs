@@ -108,7 +108,7 @@ public sealed class TokenTests : IAsyncLifetime
         (await AskAsync("GET", "key", _tokens["read"])).StatusCode.ShouldBe(HttpStatusCode.NotFound);
 
         await File.WriteAllTextAsync(_file, "", Cancellation);
-        await _node.Process.LineAsync("changed, and the new content is used", Cancellation);
+        await _node.Process.LineAsync("Reloaded the changed credential files", Cancellation);
 
         (await AskAsync("GET", "key", _tokens["read"])).StatusCode.ShouldBe(HttpStatusCode.Unauthorized);
     }

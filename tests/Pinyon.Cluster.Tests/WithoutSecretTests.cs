@@ -17,8 +17,8 @@ public sealed class WithoutSecretTests : IDisposable
         await using var stranger = ServerNode.Run(
             "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", "--memory", "64MB", "--join", member.Peer);
 
-        string line = await member.Process.LineAsync("port of members was closed", cancellation);
-        line.ShouldContain("It has no secret and no certificate.");
+        string line = await member.Process.LineAsync("Rejected a connection to the peer port", cancellation);
+        line.ShouldContain("The client has no secret and no certificate.");
         await cluster.SeesAsync(member, members: 1);
     }
 

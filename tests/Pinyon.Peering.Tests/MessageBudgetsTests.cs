@@ -148,7 +148,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         PeerException fault = await FaultAsync(asked);
         fault.Failure.ShouldBe(PeerFailure.Busy);
-        fault.Message.ShouldContain("found no room");
+        fault.Message.ShouldContain("bytes of the message budget");
         _held.Requests.ShouldBeEmpty();
         Owners.RequestsTaken.Statistics.Refused.ShouldBe(1);
     }
@@ -302,7 +302,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         var options = new PeeringOptions { MaxMessageBytes = 10_000, MaxInFlightBytes = 9_999 };
 
         Should.Throw<ArgumentOutOfRangeException>(() => new PeerTransport(options))
-            .Message.ShouldStartWith("MaxInFlightBytes must have room for one message of MaxMessageBytes, 10000 ");
+            .Message.ShouldStartWith("MaxInFlightBytes must be at least MaxMessageBytes, 10000 ");
     }
 
     private static IEnumerable<string> Keys(int count) => Enumerable.Range(0, count).Select(i => $"k{i}");

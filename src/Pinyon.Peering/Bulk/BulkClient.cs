@@ -9,25 +9,34 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>Exchanges long messages with one member over HTTP/2.</summary>
+/// <summary>Sends large requests to one member, and fetches large replies from it, using gRPC over HTTP/2.</summary>
 /// <remarks>
-/// A connection with calls on it is pinged after a second of silence, and given up when a second passes without an
-/// answer, so a frozen or cut-off member fails its calls within two seconds, whatever their own deadlines (R6).
+/// A connection with active calls is pinged after one second without incoming data, and closed if nothing arrives for
+/// another second. Calls to a frozen or partitioned member therefore fail within two seconds, regardless of their own
+/// deadlines.
 /// </remarks>
 internal sealed class BulkClient : IDisposable
 {
+    /// <summary>The server's HTTP/2 flow-control window for one stream, in bytes.</summary>
     public const int StreamWindow = 1 << 20;
 
-    /// <summary>What a member may send of a reply before it is read. A long value takes as much of the message budget,
-    /// for as long as it is read: a client of this node may read slowly.</summary>
+    /// <summary>
+    /// The client's HTTP/2 flow-control window: how many bytes of a reply the member may send before they are read. A
+    /// streamed value reserves this much message budget until it has been read, which can take long if this node's own
+    /// client is slow.
+    /// </summary>
     private const int ReplyWindow = 256 << 10;
 
-    /// <summary>What a port takes of all streams of a connection before it reads them.</summary>
+    /// <summary>
+    /// The server's HTTP/2 flow-control window for a whole connection: how many unread bytes it buffers across all
+    /// streams.
+    /// </summary>
     public const int ConnectionWindow = 8 << 20;
 
     /// <summary>
-    /// What may lie unread at the member. Requests that wait there for message budget would otherwise fill the window
-    /// of the connection, and the one that has its budget could not send the rest.
+    /// The maximum number of request bytes that may be buffered unread at the member. Without this limit, requests that
+    /// wait there for the message budget could fill the connection's window, and block the request that holds the
+    /// budget.
     /// </summary>
     private const int MaxUnread = (ConnectionWindow / 2) - StreamWindow;
 
@@ -40,11 +49,11 @@ internal sealed class BulkClient : IDisposable
     private readonly GrpcChannel? _channel;
     private readonly CallInvoker _calls;
 
-    // Never disposed: it has neither a timer nor a wait handle, and calls may register with it at any time.
+    // Never disposed: it has neither a timer nor a wait handle, and calls may register callbacks on it at any time.
     private readonly CancellationTokenSource _closed = new();
-    private volatile bool _isClosed;   // before that is cancelled
+    private volatile bool _isClosed; // Set before the calls are cancelled.
 
-    // Without `calls`, which carry its messages in a simulated world, it has connections of its own.
+    // Simulation tests pass `calls` to carry the messages. Otherwise the client creates its own gRPC channel.
     public BulkClient(
         Member member, PeeringOptions options, MessageBudgets budgets, CallInvoker? calls = null)
     {
@@ -56,23 +65,23 @@ internal sealed class BulkClient : IDisposable
         _calls = calls ?? _channel!.CreateCallInvoker();
     }
 
-    /// <summary>Asks the member and waits for its reply, at most for <paramref name="timeout"/>.</summary>
-    /// <exception cref="PeerException">No usable reply came.</exception>
+    /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
+    /// <exception cref="PeerException">No valid reply arrived.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public ValueTask<PeerReply> AskAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
         LimitAsync(limits => AskAsync(request, limits), timeout, cancellationToken);
 
-    /// <summary>Fetches a reply that waits at the member.</summary>
-    /// <param name="ticket">What the member named instead of the reply.</param>
-    /// <param name="timeout">The longest wait.</param>
+    /// <summary>Fetches a reply that the member deferred because it was too large for the peer connection.</summary>
+    /// <param name="ticket">The reply ID that the member sent instead of the reply.</param>
+    /// <param name="timeout">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="PeerException">No usable reply came.</exception>
+    /// <exception cref="PeerException">No valid reply arrived.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public ValueTask<PeerReply> FetchAsync(ulong ticket, TimeSpan timeout, CancellationToken cancellationToken) =>
         LimitAsync(limits => FetchAsync(ticket, limits), timeout, cancellationToken);
 
-    /// <summary>Closes the connections; calls on them end as unreachable.</summary>
+    /// <summary>Closes the HTTP/2 connections. Active calls fail as unreachable.</summary>
     public void Dispose()
     {
         _isClosed = true;
@@ -82,7 +91,7 @@ internal sealed class BulkClient : IDisposable
 
     private async Task EndCallsAsync()
     {
-        await Task.Yield();   // a caller that blocks when its call ends must not delay the closing
+        await Task.Yield(); // Cancel on another thread, so that a caller's blocking continuation cannot delay Dispose.
         _closed.Cancel();
     }
 
@@ -113,12 +122,15 @@ internal sealed class BulkClient : IDisposable
         KeepAlivePingTimeout = KeepAlive,
         InitialHttp2StreamWindowSize = ReplyWindow,
 
-        // Encrypted here and not by an https address, so that each connection uses the certificates as they are then.
+        // TLS is set up in this callback rather than with an https address, so that each new connection uses the
+        // current certificates.
         ConnectCallback = (_, cancellationToken) => PeerSocket.ConnectAsync(
             member.Address, options.Identity, member.Name, SslApplicationProtocol.Http2, cancellationToken),
     };
 
-    /// <summary>The member gets the deadline too, by the clock of gRPC.</summary>
+    /// <summary>
+    /// Creates gRPC call options that pass the call's deadline to the member and carry its cancellation token.
+    /// </summary>
     private CallOptions Until(CallLimits limits) => new(
         deadline: (_options.GrpcTime.GetUtcNow() + limits.Remaining).UtcDateTime, cancellationToken: limits.Token);
 
@@ -136,7 +148,8 @@ internal sealed class BulkClient : IDisposable
 
     private async ValueTask<PeerReply> AskAsync(PeerRequest request, CallLimits limits)
     {
-        // 1 Take the message budget before the request is copied into chunks. A single long value is not copied.
+        // 1. Reserve the message budget before the request is copied into chunks. A single large value is streamed
+        //    without copying, so it does not count.
         long length = LengthOf(request);
         OutgoingMessage.ThrowIfTooLong(length, _options.MaxMessageBytes);
         bool isUrgent = request.Operation.IsUrgent();
@@ -151,7 +164,7 @@ internal sealed class BulkClient : IDisposable
         using BudgetShare share = await limits.TakeAsync(
             from.RequestsSent, length - (value?.Length ?? 0), limits.Remaining);
 
-        // 2 Send the request.
+        // 2. Send the request.
         var call = _calls.AsyncDuplexStreamingCall(BulkMethods.Ask, host: null, Until(limits));
         if (value is not null)
         {
@@ -170,18 +183,21 @@ internal sealed class BulkClient : IDisposable
 
         share.Dispose();
 
-        // 3 Read the reply. One without values needs no budget, so that a write that was applied never fails as busy.
+        // 3. Read the reply. A reply without values bypasses the budget, so that a write that has been applied never
+        //    fails as busy.
         MessageBudgets to = request.Operation.HasLongReplies() ? from : MessageBudgets.Unbounded;
         return await ReadAsync(call, call.ResponseStream, to.RepliesTaken, limits);
     }
 
     private async ValueTask<PeerReply> FetchAsync(ulong ticket, CallLimits limits)
     {
-        // The member sends a window of it at once, so there has to be room for that before it is asked.
+        // The member immediately sends a full flow-control window of the reply, so reserve that much budget before
+        // making the call.
         BudgetShare window = await limits.TakeAsync(_budgets.RepliesTaken, ReplyWindow, limits.Remaining);
         try
         {
-            // The reply is there: what it takes to read it is another matter than the time of the request.
+            // Send no gRPC deadline: the reply already exists, and the time to transfer it is limited separately from
+            // the request's timeout.
             var options = new CallOptions(cancellationToken: limits.Token);
             var call = _calls.AsyncServerStreamingCall(
                 BulkMethods.Fetch, host: null, options, new Ticket { Number = ticket });
@@ -206,11 +222,16 @@ internal sealed class BulkClient : IDisposable
         }
         catch (Exception fault) when (fault is RpcException or OperationCanceledException or InvalidOperationException)
         {
-            // The member answered before it had read everything, or is gone: reading the reply says which.
+            // The member replied before reading the whole request, or the connection broke. Reading the reply reveals
+            // which.
         }
     }
 
-    /// <returns>The reply. If it has a stream, call, limits and window end with it; else the call has ended.</returns>
+    /// <summary>Reads and decodes the reply of a gRPC call.</summary>
+    /// <returns>
+    /// The reply. If the reply has a value stream, that stream owns <paramref name="call"/>, <paramref name="limits"/>
+    /// and <paramref name="window"/>. Otherwise the call has been disposed.
+    /// </returns>
     private async ValueTask<PeerReply> ReadAsync(
         IDisposable call,
         IAsyncStreamReader<Chunk> chunks,
@@ -237,21 +258,22 @@ internal sealed class BulkClient : IDisposable
                 return streamed!;
             }
 
-            window?.Dispose();   // it is needed as a whole
+            window?.Dispose(); // The reply is not streamed, so its whole length is reserved instead.
             using BudgetShare share = await limits.TakeAsync(budget, message.Length, limits.Remaining);
             WireFault fault = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);
             if (fault is not WireFault.None)
             {
-                throw new PeerException(PeerFailure.Broken, $"it cannot be read: {WireFaultText.Describe(fault)}");
+                throw new PeerException(PeerFailure.Broken, WireFaultText.Describe(fault));
             }
 
             return reply!;
         }
         catch (PeerException fault)
         {
-            // Too large is a request, never a reply that this node does not take.
+            // A reply that exceeds this node's size limit counts as invalid. TooLarge is reserved for rejected
+            // requests.
             PeerFailure failure = fault.Failure is PeerFailure.TooLarge ? PeerFailure.Broken : fault.Failure;
-            throw new PeerException(failure, $"its answer was not taken: {fault.Message}") { WasOfReply = true };
+            throw new PeerException(failure, $"the reply was rejected: {fault.Message}") { WasOfReply = true };
         }
         finally
         {
@@ -287,7 +309,7 @@ internal sealed class BulkClient : IDisposable
         }
     }
 
-    /// <summary>The same failure with a message that names the member.</summary>
+    /// <summary>Returns a copy of the exception whose message includes the member's name and address.</summary>
     private PeerException Name(PeerException fault) => PeerFailureText.Make(
         fault.Failure, _member, fault.Message, fault.InnerException, fault.WasNeverSent, fault.WasOfReply);
 

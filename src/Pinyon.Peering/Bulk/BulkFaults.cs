@@ -5,12 +5,12 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>Failures of calls as gRPC's statuses, and back.</summary>
+/// <summary>Converts between <see cref="PeerException"/> and gRPC status codes.</summary>
 internal static class BulkFaults
 {
     /// <summary>
-    /// With RESOURCE_EXHAUSTED: milliseconds after which the call may be tried again (gRPC proposal A6). Without it,
-    /// the message is larger than is ever accepted.
+    /// The gRPC trailer that gives the retry delay in milliseconds (gRPC proposal A6). RESOURCE_EXHAUSTED with this
+    /// trailer means "busy"; without it, the message exceeds the size limit.
     /// </summary>
     private const string Pushback = "grpc-retry-pushback-ms";
 
@@ -28,7 +28,10 @@ internal static class BulkFaults
         _ => new RpcException(new Status(StatusCode.Internal, fault.Message)),
     };
 
-    /// <summary>What a status means that a member sent, or that the client made of a failed connection.</summary>
+    /// <summary>
+    /// Converts a gRPC error to a <see cref="PeerException"/>. The error was either sent by the member or created
+    /// locally for a failed connection.
+    /// </summary>
     public static PeerException FromStatus(RpcException status, TimeSpan connectTimeout) =>
         new(Classify(status), Describe(status, connectTimeout), status) { WasNeverSent = WasNeverSent(status) };
 
@@ -36,8 +39,8 @@ internal static class BulkFaults
     {
         StatusCode.DeadlineExceeded => PeerFailure.TimedOut,
 
-        // RST_STREAM and GOAWAY have codes of their own, and all of them mean that the answer is lost. UNKNOWN is what
-        // remains for a server that does not speak HTTP/2.
+        // A local transport exception, such as RST_STREAM or GOAWAY, means that the reply is lost, whichever status
+        // code it maps to. The exception is UNKNOWN, which indicates a server that does not speak HTTP/2.
         not StatusCode.Unknown when status.Status.DebugException is not (null or RpcException) =>
             PeerFailure.Unreachable,
         StatusCode.Unavailable => PeerFailure.Unreachable,
@@ -46,7 +49,10 @@ internal static class BulkFaults
         _ => PeerFailure.Broken,
     };
 
-    /// <summary>Whether no connection came about, so that the member has certainly not seen the request.</summary>
+    /// <summary>
+    /// Returns whether the call failed before a connection was established, so that the member has certainly not
+    /// received the request.
+    /// </summary>
     private static bool WasNeverSent(RpcException status)
     {
         bool isUnsent = IsConnectTimeout(status);
@@ -60,7 +66,7 @@ internal static class BulkFaults
         return isUnsent;
     }
 
-    /// <summary>A sentence for people, without the names of exceptions where that is possible.</summary>
+    /// <summary>Returns a readable description of a gRPC error, avoiding exception type names where possible.</summary>
     private static string Describe(RpcException status, TimeSpan connectTimeout)
     {
         if (IsConnectTimeout(status)) return $"no connection within {connectTimeout.TotalSeconds:0.###} s";
@@ -69,7 +75,10 @@ internal static class BulkFaults
             : status.Status.Detail;
     }
 
-    /// <summary>SocketsHttpHandler reports it as a cancellation that contains this exception.</summary>
+    /// <summary>
+    /// Returns whether the call failed because connecting timed out. SocketsHttpHandler reports that as a cancellation
+    /// with an inner <see cref="TimeoutException"/>.
+    /// </summary>
     private static bool IsConnectTimeout(RpcException status) =>
         Find<TimeoutException>(status.Status.DebugException) is not null;
 

@@ -2,8 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Peering.Bulk;
 
+/// <summary>Log messages of the gRPC service for large messages.</summary>
 internal static partial class BulkLog
 {
-    [LoggerMessage(1, LogLevel.Warning, "The answer to a {Operation} failed after its call had ended.")]
+    [LoggerMessage(1, LogLevel.Warning,
+        "Handling a {Operation} request from another member failed after the request had been cancelled or timed out.")]
     public static partial void AbandonedHandlerFailed(ILogger logger, Peers.PeerOperation operation, Exception fault);
 }

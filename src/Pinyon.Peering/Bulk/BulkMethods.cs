@@ -4,7 +4,9 @@ using Pinyon.Peering.Wire;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>The methods of bulk.proto, for client and server.</summary>
+/// <summary>
+/// Defines the gRPC methods of bulk.proto for the client, and binds them to <see cref="BulkService"/> on the server.
+/// </summary>
 internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
 {
     public const string Service = "pinyon.peer.v2.Bulk";

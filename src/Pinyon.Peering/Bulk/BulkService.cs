@@ -8,18 +8,23 @@ using Ticket = Pinyon.Peering.Wire.Ticket;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>The receiving end of bulk.proto.</summary>
+/// <summary>
+/// The server side of bulk.proto. Executes large requests from other members, and returns deferred replies.
+/// </summary>
 internal sealed class BulkService(
     IPeerHandler handler, ParkedReplies parked, MessageBudgets budgets, PeeringOptions options, ILogger logger)
 {
-    /// <summary>What a long value takes of the message budget while it is sent: a piece here and one in the connection.
+    /// <summary>
+    /// The bytes of message budget that are reserved while a large value is streamed: one chunk in this process's
+    /// buffer and one in the connection.
     /// </summary>
     private const int SentPieces = 2 * Chunk.MaxLength;
 
-    /// <summary>The longest call, even if its client sends a longer deadline or none.</summary>
+    /// <summary>The maximum duration of a call, which applies if the client sends a later deadline or none.</summary>
     private static readonly TimeSpan MaxCallTime = TimeSpan.FromSeconds(30);
 
-    // Never waits for other requests: what ends copies and feeds replicas lets those complete.
+    // A separate budget for urgent requests, such as invalidation and replication. Ordinary requests may be waiting for
+    // them, so they must never queue behind ordinary requests.
     private readonly MessageBudget _urgent = new(options.MaxInFlightBytes / 4, options.TimeProvider);
 
     public Task AskAsync(IAsyncStreamReader<Chunk> request, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
@@ -29,23 +34,21 @@ internal sealed class BulkService(
         LimitAsync(call, async limits =>
         {
             using PeerReply waiting = parked.Take(ticket.Number)
-                ?? throw new RpcException(new Status(StatusCode.NotFound, "No reply waits under this ticket."));
+                ?? throw new RpcException(new Status(StatusCode.NotFound, "No deferred reply has this ID."));
             using OutgoingMessage message = Encode(waiting);
             limits.BeginTransfer(options.MaxMessageBytes);
             await SendAsync(message, waiting, reply, limits);
         });
 
-    private async Task LimitAsync(ServerCallContext call, Func<CallLimits, Task> answer)
+    private async Task LimitAsync(ServerCallContext call, Func<CallLimits, Task> handleCall)
     {
-        // gRPC's own timer ends a call at its client's deadline; ours also knows the limits of this node.
+        // gRPC enforces only the client's deadline. Use a separate timer that also enforces this node's limits.
         TimeSpan left = call.Deadline - options.GrpcTime.GetUtcNow().UtcDateTime;
-        using var limits = new CallLimits(
-            options.TimeProvider,
-            left < TimeSpan.Zero ? TimeSpan.Zero : left < MaxCallTime ? left : MaxCallTime,
-            call.CancellationToken);
+        var timeout = TimeSpan.FromTicks(Math.Clamp(left.Ticks, 0, MaxCallTime.Ticks));
+        using var limits = new CallLimits(options.TimeProvider, timeout, call.CancellationToken);
         try
         {
-            await answer(limits);
+            await handleCall(limits);
         }
         catch (PeerException refusal)
         {
@@ -57,20 +60,22 @@ internal sealed class BulkService(
         }
         catch (IOException fault)
         {
-            // A value that was replaced while the member read it slowly, or a member that has left.
+            // Either the value was replaced while the member was reading it slowly, or the member has disconnected.
             throw BulkFaults.ToStatus(new PeerException(PeerFailure.Busy, fault.Message));
         }
     }
 
     private async Task AskAsync(IAsyncStreamReader<Chunk> chunks, IServerStreamWriter<Chunk> reply, CallLimits limits)
     {
-        // 1 The first chunk announces the length and the operation. It comes with the call, or the call ends soon.
+        // 1. Read the first chunk, which contains the message's length and operation. The call times out early if this
+        //    chunk does not arrive promptly.
         var message = new IncomingMessage(chunks, limits, options.MaxMessageBytes);
         limits.Pace();
         await message.BeginAsync();
         limits.Rest();
 
-        // 2 A single long value is read by what keeps it. Else read on when the message budget has room for it all.
+        // 2. A single large value is left in the stream for the handler to read. Any other message is read completely,
+        //    after reserving its length in the message budget.
         using BudgetShare share = TryReadHead(message, out PeerRequest? request)
             ? BudgetShare.None
             : await limits.TakeAsync(BudgetFor(message), message.Length, limits.Patience);
@@ -80,7 +85,7 @@ internal sealed class BulkService(
             if (fault is not WireFault.None) throw new PeerException(PeerFailure.Broken, WireFaultText.Describe(fault));
         }
 
-        // 3 Answer. Once the reply is encoded, nothing uses the request any more.
+        // 3. Execute the request and send the reply. The request's budget is released as soon as the reply is encoded.
         using PeerReply answer = await HandleAsync(request!, share, limits);
         using OutgoingMessage encoded = Encode(answer);
         share.Dispose();
@@ -93,7 +98,7 @@ internal sealed class BulkService(
         if (!message.TryBeginValue(out ReadOnlyMemory<byte> head, out IncomingValue? value)) return false;
         WireFault fault = RequestCodec.Read(head, value, out PeerRequest? begun);
         if (fault is not WireFault.None) return false;
-        if (begun!.Operation is PeerOperation.Update) return false;   // needed as a whole
+        if (begun!.Operation is PeerOperation.Update) return false; // An update needs its whole value in memory.
 
         message.SkipHead(head.Length);
         request = begun;
@@ -103,7 +108,9 @@ internal sealed class BulkService(
     private MessageBudget BudgetFor(IncomingMessage message) =>
         RequestCodec.IsUrgent(message.Start) ? _urgent : budgets.RequestsTaken;
 
-    /// <summary>A long value is sent from where it lies.</summary>
+    /// <summary>
+    /// Sends an encoded reply. If the reply has a large value, streams that value directly from where it is stored.
+    /// </summary>
     private async Task SendAsync(
         OutgoingMessage message, PeerReply reply, IServerStreamWriter<Chunk> chunks, CallLimits limits)
     {
@@ -120,7 +127,10 @@ internal sealed class BulkService(
         return message;
     }
 
-    /// <summary>Ends the call in time even if the handler ignores its token.</summary>
+    /// <summary>
+    /// Runs the request handler, and stops waiting when the call is cancelled or times out, even if the handler ignores
+    /// its cancellation token.
+    /// </summary>
     private async Task<PeerReply> HandleAsync(PeerRequest request, BudgetShare share, CallLimits limits)
     {
         request.Patience = limits.Patience;
@@ -136,7 +146,10 @@ internal sealed class BulkService(
         }
     }
 
-    /// <summary>Waits for a handler that outlives its call, which still holds the request; drops its reply.</summary>
+    /// <summary>
+    /// Waits for a handler that is still running after its call has been cancelled, then discards the reply and
+    /// releases the request's message budget.
+    /// </summary>
     private async Task OutliveAsync(Task<PeerReply> running, PeerOperation operation, BudgetShare share)
     {
         using (share)
@@ -147,7 +160,7 @@ internal sealed class BulkService(
             }
             catch (OperationCanceledException)
             {
-                // The handler observed its token, late.
+                // The handler eventually observed the cancellation.
             }
             catch (Exception fault)
             {

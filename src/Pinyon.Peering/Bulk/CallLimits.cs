@@ -3,26 +3,32 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>Ends a call at its deadline, when its caller leaves, or when the other side is too slow.</summary>
+/// <summary>
+/// Cancels a bulk gRPC call when its deadline passes, its caller cancels, or the other side transfers data too slowly.
+/// </summary>
 /// <remarks>
-/// One timer serves deadline and pace: while bytes have to move it is set to the earlier of the two, and each 64 KB set
-/// it again. So a member that announces a long message and stops sending holds the message budget for seconds, not
-/// until the deadline, and about one if others wait for it.
+/// One timer enforces both the deadline and the minimum transfer rate. During a transfer the timer is set to whichever
+/// comes first, and it is reset after every 64 KB. A member that announces a large message and then stops sending
+/// therefore holds the message budget for a few seconds rather than until the deadline, and for only about one second
+/// if other messages are waiting.
 /// </remarks>
 internal sealed class CallLimits : IDisposable
 {
-    /// <summary>As many bytes have to move within <see cref="StepTime"/>.</summary>
+    /// <summary>The minimum number of bytes that a transfer must move within each <see cref="StepTime"/>.</summary>
     public const int Step = 64 << 10;
 
-    /// <summary>Why a call has ended whose connections were.</summary>
-    public const string ClosedHere = "its connections were closed on this side";
+    /// <summary>The failure reason for a call that was cancelled because this node closed the connection.</summary>
+    public const string ClosedHere = "this node has closed the connection";
 
     public static readonly TimeSpan StepTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Timers wait no longer.</summary>
+    /// <summary>The upper bound for timeouts, because timers do not accept arbitrarily long durations.</summary>
     private static readonly TimeSpan Longest = TimeSpan.FromDays(1);
 
-    /// <summary>A wait for the message budget ends by itself at the deadline; the timer must not come first.</summary>
+    /// <summary>
+    /// Extra time added to the call's timer while the call waits for the message budget. The wait then times out first,
+    /// so that the failure is reported as busy.
+    /// </summary>
     private static readonly TimeSpan AfterWait = TimeSpan.FromSeconds(1);
 
     private readonly CancellationToken _caller;
@@ -37,10 +43,11 @@ internal sealed class CallLimits : IDisposable
     private bool _isPaced;
     private volatile bool _isGivenUp;
 
-    /// <param name="time">The clock.</param>
-    /// <param name="timeout">The time from now to the deadline.</param>
-    /// <param name="caller">Cancelled when the caller leaves.</param>
-    /// <param name="closed">Cancelled when the connections of the call are closed on this side.</param>
+    /// <summary>Starts the timer for one call.</summary>
+    /// <param name="time">The clock for the timeouts.</param>
+    /// <param name="timeout">The time from now until the call's deadline.</param>
+    /// <param name="caller">The caller's cancellation token.</param>
+    /// <param name="closed">A token that is cancelled when this node closes the call's connection.</param>
     public CallLimits(
         TimeProvider time, TimeSpan timeout, CancellationToken caller, CancellationToken closed = default)
     {
@@ -49,7 +56,8 @@ internal sealed class CallLimits : IDisposable
             : TimeSpan.FromTicks(Math.Max(timeout.Ticks, 0));
         _time = time;
         _deadline = Deadline.After(_timeout, time);
-        (_caller, _closed) = (caller, closed);
+        _caller = caller;
+        _closed = closed;
         _source = new CancellationTokenSource(_timeout, time);
         _leaving = caller.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
         _closing = closed.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
@@ -57,30 +65,39 @@ internal sealed class CallLimits : IDisposable
 
     public CancellationToken Token => _source.Token;
 
-    /// <summary>What is left until the deadline.</summary>
+    /// <summary>The time left until the call's deadline.</summary>
     public TimeSpan Remaining => _deadline.Remaining;
 
     /// <inheritdoc cref="Deadline.Patience"/>
     public TimeSpan Patience => _deadline.Patience;
 
-    /// <summary>Why the call was ended; null if it was not, or if its caller left.</summary>
+    /// <summary>
+    /// An exception that explains why the call was cancelled. Null if the call has not been cancelled, or if its caller
+    /// cancelled it.
+    /// </summary>
     public PeerException? Reason => this switch
     {
         { _caller.IsCancellationRequested: true } => null,
         { _closed.IsCancellationRequested: true } =>
             new PeerException(PeerFailure.Unreachable, ClosedHere),
         { _source.IsCancellationRequested: false } => null,
-        { _isGivenUp: true } =>
-            new PeerException(PeerFailure.TimedOut, "it stood still while others needed its room"),
+        { _isGivenUp: true } => new PeerException(
+            PeerFailure.TimedOut, "the transfer stalled and was cancelled to free the message budget"),
         { _isPaced: true } =>
             new PeerException(PeerFailure.TimedOut, $"less than {Step} bytes moved in {StepTime.TotalSeconds} s"),
-        _ => new PeerException(PeerFailure.TimedOut, $"no answer within {_timeout.TotalSeconds:0.###} s"),
+        _ => new PeerException(PeerFailure.TimedOut, $"no reply within {_timeout.TotalSeconds:0.###} s"),
     };
 
-    /// <summary>How long a long value may take to be sent or read, however slow the reader behind it is.</summary>
+    /// <summary>
+    /// Returns the total time allowed for transferring a large value, however slow its reader is: 15 seconds plus one
+    /// second per megabyte.
+    /// </summary>
     public static TimeSpan TransferTime(long bytes) => TimeSpan.FromSeconds(15 + (bytes / (double)(1 << 20)));
 
-    /// <summary>The answer has come, or is there: only the time for its length counts from now on.</summary>
+    /// <summary>
+    /// Replaces the request's deadline with the time allowed for transferring <paramref name="bytes"/>. Called once the
+    /// reply is available.
+    /// </summary>
     public void BeginTransfer(long bytes)
     {
         _timeout = TransferTime(bytes);
@@ -88,7 +105,10 @@ internal sealed class CallLimits : IDisposable
         Rest();
     }
 
-    /// <summary>From now on <see cref="Step"/> bytes have to move, or the call ends.</summary>
+    /// <summary>
+    /// Starts or restarts the progress timeout: the call is cancelled unless another <see cref="Step"/> bytes are
+    /// transferred within <see cref="StepTime"/>.
+    /// </summary>
     public void Pace()
     {
         _isPaced = StepTime < Remaining;
@@ -96,7 +116,7 @@ internal sealed class CallLimits : IDisposable
         _share.StandStill(GiveUp);
     }
 
-    /// <summary>Nothing has to move any more: only the deadline counts.</summary>
+    /// <summary>Stops the progress timeout, so that only the call's deadline applies.</summary>
     public void Rest()
     {
         _isPaced = false;
@@ -104,8 +124,11 @@ internal sealed class CallLimits : IDisposable
         _share.MoveOn();
     }
 
-    /// <summary>Takes a message's bytes from a budget, and waits for them if necessary.</summary>
-    /// <exception cref="PeerException">Busy: they were not free in time.</exception>
+    /// <summary>
+    /// Reserves <paramref name="length"/> bytes of a message budget, waiting up to <paramref name="patience"/> for
+    /// them.
+    /// </summary>
+    /// <exception cref="PeerException">The wait timed out (<see cref="PeerFailure.Busy"/>).</exception>
     public async ValueTask<BudgetShare> TakeAsync(MessageBudget budget, long length, TimeSpan patience)
     {
         if (budget.TryEnter(length) is { } free) return _share = free;
@@ -115,15 +138,16 @@ internal sealed class CallLimits : IDisposable
         {
             throw new PeerException(
                 PeerFailure.Busy,
-                $"a message of {length} bytes found no room in the message budget within "
-                    + $"{patience.TotalSeconds:0.###} s");
+                $"timed out after {patience.TotalSeconds:0.###} s waiting for {length} bytes of the message budget");
         }
 
         Rest();
         return _share = share;
     }
 
-    /// <summary>Others need what the call has of the message budget, and it does not move on.</summary>
+    /// <summary>
+    /// Cancels the call because its transfer has stalled while other messages are waiting for the budget that it holds.
+    /// </summary>
     public void GiveUp()
     {
         _isGivenUp = true;
@@ -133,7 +157,7 @@ internal sealed class CallLimits : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // It has ended in the meantime.
+            // The call has completed in the meantime.
         }
     }
 

@@ -3,19 +3,25 @@ using Grpc.Core;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>A piece of a message; the <c>Chunk</c> of bulk.proto.</summary>
+/// <summary>
+/// One part of a large message in a gRPC stream; corresponds to the <c>Chunk</c> message of bulk.proto.
+/// </summary>
 /// <remarks>
-/// It is written and read by hand, because the generated class copies its bytes once more in each direction.
+/// The protobuf encoding is implemented by hand, because the generated class makes an extra copy of the data in each
+/// direction.
 /// <code>
-///   | 0x0A | length, varint | data …          nothing at all without data
+///   | 0x0A | length, varint | data …          an empty chunk is encoded as zero bytes
 /// </code>
 /// </remarks>
 internal sealed class Chunk(ReadOnlySequence<byte> data)
 {
-    /// <summary>The most bytes of a chunk on the wire.</summary>
+    /// <summary>The maximum encoded size of a chunk, in bytes.</summary>
     public const int MaxLength = 64 << 10;
 
-    /// <summary>The most bytes of data in a chunk that this node sends; gRPC's prefix fits into 64 KB too.</summary>
+    /// <summary>
+    /// The maximum number of data bytes in a chunk that this node sends. The data, the field header and gRPC's message
+    /// prefix together fit in 64 KB.
+    /// </summary>
     public const int MaxData = MaxLength - 16;
 
     private const byte DataTag = 0x0A;
@@ -27,7 +33,7 @@ internal sealed class Chunk(ReadOnlySequence<byte> data)
 
     public ReadOnlySequence<byte> Data { get; } = data;
 
-    /// <summary>Returns the memory of a chunk that was received.</summary>
+    /// <summary>Returns the buffer of a received chunk to the array pool.</summary>
     public void Release()
     {
         if (Interlocked.Exchange(ref _rented, null) is { } bytes) ArrayPool<byte>.Shared.Return(bytes);
@@ -60,7 +66,7 @@ internal sealed class Chunk(ReadOnlySequence<byte> data)
         if (reader.End) return new Chunk(default);
         if (!reader.TryRead(out byte tag) || tag != DataTag || ReadLength(ref reader) != reader.Remaining)
         {
-            throw new RpcException(new Status(StatusCode.InvalidArgument, "A chunk has one field, its data."));
+            throw new RpcException(new Status(StatusCode.InvalidArgument, "A chunk must contain only its data field."));
         }
 
         byte[] bytes = ArrayPool<byte>.Shared.Rent((int)reader.Remaining);
@@ -68,7 +74,9 @@ internal sealed class Chunk(ReadOnlySequence<byte> data)
         return new Chunk(new ReadOnlySequence<byte>(bytes, 0, (int)reader.Remaining)) { _rented = bytes };
     }
 
-    /// <summary>Returns -1 for a length that no chunk has.</summary>
+    /// <summary>
+    /// Reads a protobuf varint length. Returns -1 if the varint is truncated or longer than four bytes.
+    /// </summary>
     private static long ReadLength(ref SequenceReader<byte> reader)
     {
         long length = 0;

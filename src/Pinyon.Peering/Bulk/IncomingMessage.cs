@@ -6,44 +6,50 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>A message that arrives in chunks, read in two steps: what it announces, and then the rest.</summary>
+/// <summary>
+/// Reads a message from a gRPC stream of chunks in two steps: first its length and header, then the rest.
+/// </summary>
 /// <remarks>
-/// Between the two the message budget is taken. Nothing is read then, so HTTP/2's flow control stops the sender.
+/// The caller reserves the message budget between the two steps. Nothing is read during that wait, so HTTP/2 flow
+/// control pauses the sender.
 /// </remarks>
 internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimits limits, int maxLength)
 {
     private Chunk _chunk = new(default);
-    private int _read = sizeof(uint);   // of the chunk
+    private int _read = sizeof(uint); // The read offset in the current chunk.
 
-    /// <summary>The announced length.</summary>
+    /// <summary>The message's length in bytes, as announced in its first chunk.</summary>
     public int Length { get; private set; }
 
-    /// <summary>The first bytes of the message: its header at least.</summary>
+    /// <summary>The part of the message that arrived in the first chunk, which includes at least the header.</summary>
     public ReadOnlySpan<byte> Start => _chunk.Data.FirstSpan[sizeof(uint)..];
 
-    /// <summary>Reads the first chunk.</summary>
-    /// <exception cref="PeerException">No message begins here, or one that is longer than allowed.</exception>
+    /// <summary>Reads the first chunk and the message length that it announces.</summary>
+    /// <exception cref="PeerException">
+    /// The stream does not start with a message, or the message exceeds the size limit.
+    /// </exception>
     public async ValueTask BeginAsync()
     {
-        if (!await chunks.MoveNext(limits.Token)) throw Broken("no message came");
+        if (!await chunks.MoveNext(limits.Token)) throw Broken("the stream contains no message");
         _chunk = chunks.Current;
         if (_chunk.Data.Length <= sizeof(uint)) throw Broken("the first chunk contains no header");
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(_chunk.Data.FirstSpan);
         if (length > maxLength)
         {
             throw new PeerException(
-                PeerFailure.TooLarge, $"the message is larger than the {maxLength} bytes taken here");
+                PeerFailure.TooLarge, $"the message is larger than the receiver's limit of {maxLength} bytes");
         }
 
         Length = (int)length;
     }
 
     /// <summary>
-    /// Whether a long value may follow what came with the first chunk. It is read in pieces then, if the message has no
-    /// other; else the whole message is read as ever.
+    /// Returns true if the message's header and metadata are complete in the first chunk and its payload is large
+    /// enough to stream. The caller streams the payload if it turns out to be a single value, and otherwise calls
+    /// <see cref="ReadAsync"/>.
     /// </summary>
-    /// <param name="head">The message without its payload; the memory belongs to the caller.</param>
-    /// <param name="value">The payload.</param>
+    /// <param name="head">A copy of the message's header and metadata.</param>
+    /// <param name="value">A stream over the payload.</param>
     public bool TryBeginValue(out ReadOnlyMemory<byte> head, [NotNullWhen(true)] out IncomingValue? value)
     {
         int length = MessageReader.LengthOfHead(Start);
@@ -53,11 +59,14 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
         return isLong;
     }
 
-    /// <summary>The value is what the message has: it is read from behind the head on.</summary>
+    /// <summary>Skips the header and metadata, so that the next read starts at the streamed value.</summary>
     public void SkipHead(int length) => _read += length;
 
-    /// <summary>Reads the next bytes of the value.</summary>
-    /// <exception cref="PeerException">The stream has fewer bytes than announced, or more.</exception>
+    /// <summary>
+    /// Copies the next bytes of the streamed value into <paramref name="destination"/>, receiving another chunk if
+    /// necessary, and returns their count.
+    /// </summary>
+    /// <exception cref="PeerException">The stream ended before the announced length.</exception>
     public async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
         while (_read == _chunk.Data.Length)
@@ -78,11 +87,11 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
         return next.Length;
     }
 
-    /// <summary>Reads the message to its end, and the stream to its own. The memory belongs to the caller.</summary>
-    /// <exception cref="PeerException">The stream has fewer bytes than announced, or more.</exception>
+    /// <summary>Reads all remaining chunks and returns the whole message in a new array that the caller owns.</summary>
+    /// <exception cref="PeerException">The stream has fewer or more bytes than announced.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> ReadAsync()
     {
-        // Not pooled: what is decoded keeps slices of it.
+        // The array is not pooled, because the decoded keys and values are slices of it.
         byte[] message = GC.AllocateUninitializedArray<byte>(Length);
         int count = Take(sizeof(uint), message);
         limits.Pace();
@@ -104,7 +113,7 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
     private int Take(int start, Span<byte> destination)
     {
         ReadOnlySpan<byte> data = _chunk.Data.FirstSpan[start..];
-        if (data.Length > destination.Length) throw Broken("more bytes came than were announced");
+        if (data.Length > destination.Length) throw Broken("the message has more bytes than were announced");
         data.CopyTo(destination);
         _chunk.Release();
         return data.Length;

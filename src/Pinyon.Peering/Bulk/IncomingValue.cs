@@ -3,8 +3,10 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>The long value at the end of a message, read as its chunks arrive.</summary>
-/// <param name="message">The message.</param>
+/// <summary>
+/// A stream over the large value at the end of an incoming message, which reads chunks as they arrive.
+/// </summary>
+/// <param name="message">The message that contains the value.</param>
 /// <param name="length">The value's length in bytes.</param>
 internal sealed class IncomingValue(IncomingMessage message, int length) : ValueStream(length)
 {
@@ -12,16 +14,23 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
     private BudgetShare _window = BudgetShare.None;
     private CallLimits? _limits;
 
-    /// <summary>Turns a failure into the one that readers get.</summary>
+    /// <summary>
+    /// Converts a read error into the <see cref="PeerException"/> that is thrown to the stream's reader. If null,
+    /// errors are rethrown unchanged.
+    /// </summary>
     public Func<Exception, PeerException>? Fault { get; set; }
 
-    /// <summary>Takes over the call that the value comes by, which may have ended for all others.</summary>
-    /// <param name="call">Ends with the stream.</param>
-    /// <param name="limits">The limits of the call, which end with it.</param>
-    /// <param name="window">What the value takes of the message budget, until its reader has it.</param>
+    /// <summary>
+    /// Takes ownership of the gRPC call that delivers the value, so that the call stays open until this stream is
+    /// disposed.
+    /// </summary>
+    /// <param name="call">The gRPC call, which is disposed with this stream.</param>
+    /// <param name="limits">The call's timeouts, which are disposed with this stream.</param>
+    /// <param name="window">The message budget reserved for unread chunks, which is released with this stream.</param>
     public void Own(IDisposable call, CallLimits limits, BudgetShare window)
     {
-        (_limits, _window) = (limits, window);
+        _limits = limits;
+        _window = window;
         _closed = () =>
         {
             call.Dispose();
@@ -43,7 +52,7 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
         }
         catch (Exception fault)
         {
-            cancellationToken.ThrowIfCancellationRequested();   // gRPC has an exception of its own for it
+            cancellationToken.ThrowIfCancellationRequested(); // gRPC reports cancellation with its own exception type.
             if (Fault is null) throw;
             throw Fault(fault);
         }
@@ -54,7 +63,10 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
         if (_limits is not null) _window.StandStill(GiveUp);
     }
 
-    /// <summary>Ends the call, whose memory others need. The reader learns it when it reads on.</summary>
+    /// <summary>
+    /// Aborts the call because the reader has stalled while other messages wait for the budget. The reader's next read
+    /// fails.
+    /// </summary>
     private void GiveUp()
     {
         _limits!.GiveUp();

@@ -5,28 +5,35 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>An encoded message and its way into a stream of chunks. Its length stands in front of it.</summary>
-/// <param name="maxLength">Longer messages are refused.</param>
+/// <summary>Buffers an encoded message and sends it, prefixed with its length, as a gRPC stream of chunks.</summary>
+/// <param name="maxLength">
+/// The maximum message length in bytes. Longer messages cause a <see cref="PeerException"/>.
+/// </param>
 internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDisposable
 {
     /// <summary>
-    /// Larger arrays are left to the garbage collector: the shared pool would keep many of them (decision 6).
+    /// The size in bytes of the largest buffer that is rented from the shared array pool. Larger buffers are allocated
+    /// normally, because the pool would retain many of them (see decision record 6).
     /// </summary>
     private const int LargestPooled = 128 << 10;
 
     /// <summary>
-    /// A receiver that waits for its message budget takes a window of 1 MB and what lies in buffers. One that took more
-    /// has begun to read.
+    /// The number of bytes after which the progress timeout applies to sending. A receiver that is still waiting for
+    /// its message budget accepts only its 1 MB flow-control window plus socket buffers, so a receiver that has
+    /// accepted more has started reading.
     /// </summary>
     private const int MaxUnread = 2 << 20;
 
     /// <summary>
-    /// The pieces after which a thread takes its turn at other work. A member that reads lets none send more at once.
-    /// But what is sent to one that has cancelled the call is dropped, and the cancellation itself waits for a thread.
+    /// The number of chunks after which the sender yields its thread. Flow control normally forces such pauses. After
+    /// the receiver cancels the call, however, writes are discarded without blocking, and the cancellation itself needs
+    /// a free thread.
     /// </summary>
     private const int PiecesAtOnce = 4;
 
-    /// <summary>The last piece leaves together with the end of the stream.</summary>
+    /// <summary>
+    /// Write options that buffer the last chunk, so that it is sent together with the end of the stream.
+    /// </summary>
     private static readonly WriteOptions LastPiece = new(WriteFlags.BufferHint);
 
     private byte[] _bytes = [];
@@ -34,15 +41,19 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
     private long _length;
     private long _sent;
 
-    /// <exception cref="PeerException">It is longer than allowed.</exception>
+    /// <summary>Checks a message's length against the size limit for sending.</summary>
+    /// <exception cref="PeerException"><paramref name="length"/> exceeds <paramref name="maxLength"/>.</exception>
     public static void ThrowIfTooLong(long length, int maxLength)
     {
         if (length <= maxLength) return;
-        throw new PeerException(PeerFailure.TooLarge, $"the message is larger than the {maxLength} bytes sent here");
+        throw new PeerException(
+            PeerFailure.TooLarge, $"the message is larger than the sender's limit of {maxLength} bytes");
     }
 
-    /// <summary>Sends what was written, and behind it a value that was not copied.</summary>
-    /// <exception cref="PeerException">Both are longer than allowed.</exception>
+    /// <summary>
+    /// Sends the buffered message in chunks, followed by the contents of <paramref name="value"/> if it is not null.
+    /// </summary>
+    /// <exception cref="PeerException">The message and the value together exceed the size limit.</exception>
     public async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ValueStream? value, CallLimits limits)
     {
         _length = _end + (value?.Length ?? 0);

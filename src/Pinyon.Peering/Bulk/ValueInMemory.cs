@@ -1,6 +1,9 @@
 namespace Pinyon.Peering.Bulk;
 
-/// <summary>A long value of a caller, sent from where it lies.</summary>
+/// <summary>
+/// Exposes a large value in the caller's memory as a stream, so that it can be sent in chunks without first copying all
+/// of it.
+/// </summary>
 internal sealed class ValueInMemory(ReadOnlyMemory<byte> value) : ValueStream(value.Length)
 {
     protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)

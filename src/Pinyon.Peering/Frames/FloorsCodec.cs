@@ -4,11 +4,12 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>What was cleared of a group, as bytes and back.</summary>
+/// <summary>Encodes and decodes the message that carries a group's invalidation watermarks.</summary>
 internal static class FloorsCodec
 {
-    // header   all u64 | other tags u64 | …
-    // meta     group | number of tags u32 | tag u64, version u64 …
+    // Wire format:
+    //   header    group watermark u64 | watermark of other tags u64 | fields of newer versions …
+    //   metadata  group name | number of tags u32 | for each tag: hash u64, watermark u64
 
     private const int OtherTagsAt = sizeof(ulong);
     private const int HeaderLength = OtherTagsAt + sizeof(ulong);
@@ -32,7 +33,10 @@ internal static class FloorsCodec
         message.End();
     }
 
-    /// <summary>Reads floors that came from the network. What it returns keeps nothing of the message.</summary>
+    /// <summary>
+    /// Decodes and validates watermarks received from the network. The result does not reference the memory of
+    /// <paramref name="message"/>.
+    /// </summary>
     public static WireFault Read(ReadOnlyMemory<byte> message, out PeerFloors? floors)
     {
         floors = null;

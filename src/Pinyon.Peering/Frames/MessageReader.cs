@@ -4,15 +4,18 @@ using System.Text.Unicode;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>Reads the fields of a message, one behind the other. Keys and values are slices of it.</summary>
+/// <summary>
+/// Reads the fields of a peer message in sequence. Keys and values are returned as slices of the message, without
+/// copying.
+/// </summary>
 /// <remarks>
-/// Beyond the end every field reads as zero or empty, and the message stays <see cref="IsBroken"/>: so the caller asks
-/// once for many fields. All numbers are little endian.
+/// Reading past the end returns zero or empty values and sets <see cref="IsBroken"/> permanently, so the caller can
+/// read many fields and check once. All numbers are little-endian.
 /// </remarks>
 internal ref struct MessageReader
 {
-    // header length u16 | header … | meta length u32 | meta … | payload …
-    //                                                  ^ _at … ^ _end = first _payload
+    // A message has three sections. Fields are read from the metadata, and values from the payload:
+    //   header length u16 | header … | metadata length u32 | metadata … | payload …
     private readonly ReadOnlyMemory<byte> _message;
     private readonly ReadOnlySpan<byte> _bytes;
     private readonly int _end;
@@ -20,12 +23,17 @@ internal ref struct MessageReader
     private int _at;
     private int _payload;
 
-    /// <summary>Reads the header, and goes to what follows it.</summary>
-    /// <param name="message">The message. It must not change afterwards.</param>
-    /// <param name="rest">Its payload, if that is one long value and not in memory; else null.</param>
+    /// <summary>
+    /// Copies the message's header into <paramref name="header"/> and positions the reader at the start of the
+    /// metadata.
+    /// </summary>
+    /// <param name="message">The message, which must not be modified afterwards.</param>
+    /// <param name="rest">
+    /// The payload if it is a single streamed value that is not part of <paramref name="message"/>; otherwise null.
+    /// </param>
     /// <param name="header">
-    /// Zeros, as many as the header has bytes in this version. An older sender's header is shorter and leaves the last
-    /// ones as they are; what a newer sender has appended is skipped.
+    /// A zeroed buffer with the header size of this protocol version. A shorter header from an older sender leaves the
+    /// trailing bytes zero, and extra bytes from a newer sender are skipped.
     /// </param>
     public MessageReader(ReadOnlyMemory<byte> message, ValueStream? rest, scoped Span<byte> header)
     {
@@ -44,9 +52,14 @@ internal ref struct MessageReader
         _at = start;
     }
 
-    /// <summary>The bytes of a message before its payload.</summary>
-    /// <param name="start">Its first bytes.</param>
-    /// <returns>0: they are too few to tell, or no message begins like this.</returns>
+    /// <summary>
+    /// Returns the number of bytes that precede a message's payload: the header, the metadata and their length
+    /// prefixes.
+    /// </summary>
+    /// <param name="start">The first bytes of the message.</param>
+    /// <returns>
+    /// The length, or zero if <paramref name="start"/> is too short to determine it or the length is invalid.
+    /// </returns>
     public static int LengthOfHead(ReadOnlySpan<byte> start)
     {
         if (start.Length < sizeof(ushort)) return 0;
@@ -56,13 +69,13 @@ internal ref struct MessageReader
         return length > int.MaxValue ? 0 : (int)length;
     }
 
-    /// <summary>A field did not fit the bytes that there are, or a text was not UTF-8.</summary>
+    /// <summary>Whether the reader has encountered a truncated field or invalid UTF-8.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>Whether the header has any fields.</summary>
+    /// <summary>Whether the message's header is non-empty.</summary>
     public bool HasHeader { get; }
 
-    /// <summary>Whether every byte was read, and none was missing.</summary>
+    /// <summary>Whether the whole message has been read, with no errors and no bytes left over.</summary>
     public readonly bool IsWhole => !IsBroken && _at == _end && _payload == _bytes.Length && _rest is null;
 
     public byte ReadByte()
@@ -89,18 +102,23 @@ internal ref struct MessageReader
         return IsBroken ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(_bytes[start..]);
     }
 
-    /// <summary>Reads a signed number. A time above 2^63-1 is negative here.</summary>
+    /// <summary>
+    /// Reads a signed 64-bit integer. Values above 2^63-1 become negative, which callers use to reject out-of-range
+    /// durations.
+    /// </summary>
     public long ReadInt64() => (long)ReadUInt64();
 
-    /// <summary>Reads the next bytes.</summary>
+    /// <summary>Reads <paramref name="length"/> bytes of metadata and returns them as a slice of the message.</summary>
     public ReadOnlyMemory<byte> ReadBytes(int length)
     {
         int start = Take(length);
         return IsBroken ? default : _message.Slice(start, length);
     }
 
-    /// <summary>Reads the length of the next value, which stands in the payload.</summary>
-    /// <param name="stream">The value, if the payload is not in memory.</param>
+    /// <summary>Reads a value's length from the metadata and returns the corresponding slice of the payload.</summary>
+    /// <param name="stream">
+    /// Receives the value instead of the return value if the payload is streamed; otherwise null.
+    /// </param>
     public ReadOnlyMemory<byte> ReadValue(out ValueStream? stream)
     {
         int length = (int)ReadUInt32();
@@ -119,7 +137,10 @@ internal ref struct MessageReader
         return _message.Slice(start, length);
     }
 
-    /// <summary>Reads a name. Most messages repeat one, and get the same string.</summary>
+    /// <summary>
+    /// Reads a length-prefixed UTF-8 string that is likely to recur, such as a group name. The string is cached to
+    /// avoid allocations.
+    /// </summary>
     public string ReadName()
     {
         int length = ReadUInt16();
@@ -129,7 +150,9 @@ internal ref struct MessageReader
         return name ?? "";
     }
 
-    /// <summary>Reads a text that is another one each time.</summary>
+    /// <summary>
+    /// Reads a length-prefixed UTF-8 string without caching it, for text that differs in every message.
+    /// </summary>
     public string ReadText()
     {
         int length = ReadUInt16();
@@ -143,10 +166,14 @@ internal ref struct MessageReader
         return "";
     }
 
-    /// <summary>Reads how many parts follow, before memory is taken for them.</summary>
-    /// <param name="most">How many there may be.</param>
-    /// <param name="smallest">Bytes of the smallest one: what cannot follow is not believed.</param>
-    /// <param name="count">Their number, if it can be.</param>
+    /// <summary>
+    /// Reads an element count and validates it, so that the caller can safely allocate an array of that size.
+    /// </summary>
+    /// <param name="most">The maximum permitted count.</param>
+    /// <param name="smallest">
+    /// The minimum encoded size of one element in bytes. A count that cannot fit in the remaining bytes is rejected.
+    /// </param>
+    /// <param name="count">The count, or zero if it is invalid.</param>
     public WireFault ReadCount(int most, int smallest, out int count)
     {
         uint announced = ReadUInt32();

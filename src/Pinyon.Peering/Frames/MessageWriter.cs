@@ -5,31 +5,37 @@ using System.Text;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>Writes the fields of a message, one behind the other, into the span of a buffer.</summary>
-/// <remarks>The length of the whole message is known before the first byte, so the buffer grows at most once.</remarks>
+/// <summary>Writes the fields of a peer message in sequence into a buffer.</summary>
+/// <remarks>The message's total length is known in advance, so the buffer grows at most once.</remarks>
 internal ref struct MessageWriter
 {
     private readonly IBufferWriter<byte> _writer;
     private readonly Span<byte> _bytes;
     private int _at;
 
-    /// <summary>Takes space for a message, and begins it with the length of its header.</summary>
+    /// <summary>
+    /// Reserves buffer space for a message with the given section lengths in bytes, and writes the header's length.
+    /// </summary>
     public MessageWriter(IBufferWriter<byte> writer, int header, long meta, long payload)
     {
-        // No writer has a span of int.MaxValue: what is too long for any message is refused as its own limit has it.
+        // Clamp an oversized length to int.MaxValue. No writer can provide that much, so the writer rejects the message
+        // with its own size error.
         long length = sizeof(ushort) + header + sizeof(uint) + meta + payload;
         _writer = writer;
         _bytes = writer.GetSpan((int)Math.Min(length, int.MaxValue));
         Write((ushort)header);
     }
 
-    /// <summary>Bytes of a text with its length in front.</summary>
+    /// <summary>Returns the encoded size of a string in bytes, including its length prefix.</summary>
     public static int SizeOf(string text) =>
         sizeof(ushort) + (text.Length == 0 ? 0 : Encoding.UTF8.GetByteCount(text));
 
-    /// <summary>The elements of a list in one piece, so that each is not copied by each look at it.</summary>
-    /// <param name="list">The list, nearly always an array or of one element.</param>
-    /// <param name="only">Where the element of a list of one is put.</param>
+    /// <summary>
+    /// Returns a list's elements as a span, so that large structs can be read by reference instead of being copied on
+    /// each access.
+    /// </summary>
+    /// <param name="list">The list, which is usually an array or has a single element.</param>
+    /// <param name="only">Storage for the element of a single-element list.</param>
     public static ReadOnlySpan<T> ElementsOf<T>(IReadOnlyList<T> list, ref T only)
     {
         if (list is T[] array) return array;
@@ -68,7 +74,7 @@ internal ref struct MessageWriter
         _at += bytes.Length;
     }
 
-    /// <summary>Writes a text with its length in front.</summary>
+    /// <summary>Writes a string as UTF-8 with a 16-bit length prefix.</summary>
     public void Write(string text)
     {
         int length = text.Length == 0 ? 0 : Encoding.UTF8.GetBytes(text, _bytes[(_at + sizeof(ushort))..]);
@@ -76,6 +82,6 @@ internal ref struct MessageWriter
         _at += length;
     }
 
-    /// <summary>The message is complete.</summary>
+    /// <summary>Commits the written bytes to the underlying buffer writer.</summary>
     public readonly void End() => _writer.Advance(_at);
 }

@@ -5,23 +5,31 @@ using System.Text.Unicode;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>The strings of names that were read lately: nearly every request repeats a group and a sender.</summary>
+/// <summary>
+/// Caches the strings of recently decoded names, to avoid allocating the same group and member names for every request.
+/// </summary>
 /// <remarks>
-/// A name has one place, by its hash, and takes it from the one before. Threads share the places without a lock: a
-/// place is one reference to something that never changes, so the worst that a race costs is a string.
+/// The cache is direct-mapped: a name's hash selects one bucket, and the name replaces that bucket's previous entry. No
+/// lock is needed, because a bucket is a single reference to an immutable object. A race costs at most one extra
+/// string.
 /// </remarks>
 internal static class RecentNames
 {
     private const int Places = 256;
 
-    /// <summary>Longer ones are made anew, so that what is kept stays below 200 KB.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a cached name, which keeps the cache below 200 KB. Longer names are decoded every
+    /// time.
+    /// </summary>
     private const int MaxBytes = 255;
 
     private const ulong Prime = 0x9E37_79B9_7F4A_7C15;
 
     private static readonly Name?[] Names = new Name?[Places];
 
-    /// <summary>The string of a name; null if the bytes are not UTF-8.</summary>
+    /// <summary>
+    /// Returns the string for a UTF-8 name, from the cache if possible. Returns null if the bytes are not valid UTF-8.
+    /// </summary>
     public static string? Find(ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty) return "";
@@ -39,7 +47,7 @@ internal static class RecentNames
     private static string? Read(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : null;
 
-    // Names of one cluster often differ in one digit only, anywhere: every byte counts.
+    // Hashes every byte, because the names in a cluster often differ in a single digit at any position.
     private static int PlaceOf(ReadOnlySpan<byte> bytes)
     {
         ulong hash = (ulong)bytes.Length;

@@ -4,19 +4,23 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>Replies between members, as bytes and back.</summary>
+/// <summary>Encodes and decodes the replies that members send to each other.</summary>
 internal static class ReplyCodec
 {
-    // header   ring u64 | clock u64 | lease u64 | lease ms u32 | …
-    // meta     number of results u32 | results …
-    // payload  the values of the results, one behind the other
+    // Wire format:
+    //   header    ring checksum u64 | clock u64 | lease ID u64 | lease ms u32 | fields of newer versions …
+    //   metadata  number of results u32 | results …
+    //   payload   the results' values, concatenated
 
     private const int ClockAt = sizeof(ulong);
     private const int LeaseAt = ClockAt + sizeof(ulong);
     private const int LeaseTimeAt = LeaseAt + sizeof(ulong);
     private const int HeaderLength = LeaseTimeAt + sizeof(uint);
 
-    /// <summary>Appends a reply to a buffer, all but the bytes of a <see cref="PeerResult.Stream"/>.</summary>
+    /// <summary>
+    /// Encodes a reply into <paramref name="writer"/>. The bytes of a <see cref="PeerResult.Stream"/> are omitted; the
+    /// caller sends them afterwards.
+    /// </summary>
     public static void Write(PeerReply reply, IBufferWriter<byte> writer)
     {
         PeerResult only = default;
@@ -45,14 +49,19 @@ internal static class ReplyCodec
         message.End();
     }
 
-    /// <summary>Reads a reply that came from the network. What it returns keeps slices of the message.</summary>
+    /// <summary>
+    /// Decodes and validates a reply received from the network. The reply's keys and values are slices of
+    /// <paramref name="message"/>.
+    /// </summary>
     public static WireFault Read(ReadOnlyMemory<byte> message, out PeerReply? reply) =>
         Read(message, rest: null, out reply);
 
-    /// <summary>Same, of a message whose payload has not come yet.</summary>
-    /// <param name="message">Its header and its meta.</param>
-    /// <param name="rest">Its payload: the long value of the first result, else the message is malformed.</param>
-    /// <param name="reply">The reply, if nothing is wrong with it.</param>
+    /// <summary>Decodes and validates a reply whose payload may still be arriving as a stream.</summary>
+    /// <param name="message">
+    /// The reply's header and metadata, followed by its payload if <paramref name="rest"/> is null.
+    /// </param>
+    /// <param name="rest">The streamed payload, which must be the value of the first result, or null.</param>
+    /// <param name="reply">The decoded reply, or null if the message is invalid.</param>
     public static WireFault Read(ReadOnlyMemory<byte> message, ValueStream? rest, out PeerReply? reply)
     {
         reply = null;

@@ -3,23 +3,23 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>The results of a reply, as bytes and back.</summary>
+/// <summary>Encodes and decodes the individual results within a reply.</summary>
 internal static class ReplyResults
 {
-    // result  status u8 | fields u16 | what the bits of fields say, in their order
+    // Wire format of a result: status u8 | field mask u16 | the fields whose bits are set, in this order:
     //
-    // Value       length u32; the bytes stand in the payload
-    // Flags       u32
-    // Version     u64
-    // TimeToLive  ms i64
-    // Owner       name | address | weight u8                    a text: length u16 | UTF-8
-    // Hot         nothing more
-    // CopyFor     ms i64
-    // Facts       length i64 | old version u64 | time to idle ms i64
-    // Page        next u64 | count i64 | number of keys u32 | for each: length u16 | key
-    // Expired     nothing more
+    //   value           length u32; the bytes are in the payload
+    //   flags           u32
+    //   version         u64
+    //   time to live    ms i64
+    //   owner           name | address | weight u8                a string is: length u16 | UTF-8
+    //   hot             no data
+    //   near-cache time ms i64
+    //   entry metadata  length i64 | old version u64 | time to idle ms i64
+    //   scan page       next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
+    //   expired         no data
 
-    /// <summary>Bytes of a result that has a status only.</summary>
+    /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int SmallestSize = 1 + sizeof(ushort);
 
     private const int FactsSize = 3 * sizeof(ulong);
@@ -43,7 +43,7 @@ internal static class ReplyResults
         All = (Expired << 1) - 1,
     }
 
-    /// <summary>Bytes of a result, without its value.</summary>
+    /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
     public static int SizeOf(in PeerResult result)
     {
         Fields fields = FieldsOf(result);
@@ -94,7 +94,7 @@ internal static class ReplyResults
         if (result.Page is { } page) Write(page, ref message);
     }
 
-    /// <summary>Reads a result that came from the network, if nothing is wrong with it.</summary>
+    /// <summary>Decodes and validates one result. Returns <see cref="WireFault.None"/> on success.</summary>
     public static WireFault Read(ref MessageReader message, out PeerResult result)
     {
         result = default;
@@ -104,7 +104,7 @@ internal static class ReplyResults
         if (!Enum.IsDefined(status)) return WireFault.UnknownStatus;
         if (!Fields.All.HasFlag(fields)) return WireFault.Unsupported;
 
-        // In the order of the bits.
+        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
         ValueStream? stream = null;
         result = new PeerResult(
             status,
@@ -125,7 +125,8 @@ internal static class ReplyResults
         if ((result.TimeToLive | result.CopyFor) < 0) return WireFault.BadTime;
 
         bool namesOwner = result.Owner is not null;
-        return namesOwner == status is PeerStatus.Moved && namesOwner == fields.HasFlag(Fields.Owner)
+        bool isRedirect = status is PeerStatus.Moved;
+        return namesOwner == isRedirect && namesOwner == fields.HasFlag(Fields.Owner)
             ? WireFault.None
             : WireFault.BadOwner;
     }
@@ -189,7 +190,8 @@ internal static class ReplyResults
         page = null;
         ulong next = message.ReadUInt64();
         long count = message.ReadInt64();
-        if (count is < 0 or > int.MaxValue) return WireFault.TooManyItems;   // a number alone; callers add it up
+        // Bound the count even when no keys follow, because callers sum the counts.
+        if (count is < 0 or > int.MaxValue) return WireFault.TooManyItems;
 
         WireFault fault = message.ReadCount(RequestCodec.MaxItems, sizeof(ushort) + 1, out int length);
         if (fault is not WireFault.None) return fault;

@@ -4,23 +4,27 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>Requests between members, as bytes and back.</summary>
+/// <summary>Encodes and decodes the requests that members send to each other.</summary>
 /// <remarks>
-/// Whatever comes from the network is judged here, so that the core can trust what it gets; only versions and clocks
-/// are carried as they are, because the core alone can judge them. Nothing throws on what a peer sends.
+/// Decoding validates all network input, so that the rest of the node can trust a decoded request. Versions and clocks
+/// are the exception, because validating them requires the node's own clock. Invalid input produces a
+/// <see cref="WireFault"/>, never an exception.
 /// </remarks>
 internal static class RequestCodec
 {
-    // header   operation u8 | flags u8 | ring u64 | clock u64 | not after u64 | wait ms u32 | stand-in u8 | …
-    // meta     group | holder | trace | number of items u32 | items …     a text: length u16 | UTF-8
-    // payload  the values of the items, one behind the other
+    // Wire format:
+    //   header    operation u8 | flags u8 | ring checksum u64 | clock u64 | not after u64 | wait ms u32
+    //             | fallback rank u8 | fields of newer versions …
+    //   metadata  group | lease holder | traceparent | number of items u32 | items …
+    //   payload   the items' values, concatenated
     //
-    // A newer version appends fields to the header, and an older one skips them. A flag must be known.
+    // A string is its length (u16) followed by UTF-8. Newer versions may append header fields, which older versions
+    // skip. An unknown flag is an error.
 
-    /// <summary>Most items in one message: a hundred thousand are some 10 MB of objects.</summary>
+    /// <summary>The maximum number of items in one message. That many items decode to about 10 MB of objects.</summary>
     public const int MaxItems = 100_000;
 
-    /// <summary>Most characters of a group's name, and of a member's.</summary>
+    /// <summary>The maximum length of a group name or member name, in characters.</summary>
     private const int MaxNameLength = 255;
 
     private const int RingAt = 2;
@@ -39,7 +43,10 @@ internal static class RequestCodec
         All = Final | AsksLease,
     }
 
-    /// <summary>Appends a request to a buffer, all but the bytes of a <see cref="PeerItem.Stream"/>.</summary>
+    /// <summary>
+    /// Encodes a request into <paramref name="writer"/>. The bytes of a <see cref="PeerItem.Stream"/> are omitted; the
+    /// caller sends them afterwards.
+    /// </summary>
     public static void Write(PeerRequest request, IBufferWriter<byte> writer)
     {
         PeerHeader header = request.Header;
@@ -77,20 +84,30 @@ internal static class RequestCodec
         message.End();
     }
 
-    /// <summary>Whether a request takes no message budget, by the first bytes of its message.</summary>
-    public static bool IsUrgent(ReadOnlySpan<byte> start) => start.Length > sizeof(ushort)
-        && (PeerOperation)start[sizeof(ushort)] is var operation
-        && Enum.IsDefined(operation)
-        && operation.IsUrgent();
+    /// <summary>
+    /// Returns whether the encoded request that begins with <paramref name="start"/> has an urgent operation, which
+    /// bypasses the ordinary message budget.
+    /// </summary>
+    public static bool IsUrgent(ReadOnlySpan<byte> start)
+    {
+        if (start.Length <= sizeof(ushort)) return false;
+        var operation = (PeerOperation)start[sizeof(ushort)];
+        return Enum.IsDefined(operation) && operation.IsUrgent();
+    }
 
-    /// <summary>Reads a request that came from the network. What it returns keeps slices of the message.</summary>
+    /// <summary>
+    /// Decodes and validates a request received from the network. The request's keys and values are slices of
+    /// <paramref name="message"/>.
+    /// </summary>
     public static WireFault Read(ReadOnlyMemory<byte> message, out PeerRequest? request) =>
         Read(message, rest: null, out request);
 
-    /// <summary>Same, of a message whose payload has not come yet.</summary>
-    /// <param name="message">Its header and its meta.</param>
-    /// <param name="rest">Its payload: the long value of the only item, else the message is malformed.</param>
-    /// <param name="request">The request, if nothing is wrong with it.</param>
+    /// <summary>Decodes and validates a request whose payload may still be arriving as a stream.</summary>
+    /// <param name="message">
+    /// The request's header and metadata, followed by its payload if <paramref name="rest"/> is null.
+    /// </param>
+    /// <param name="rest">The streamed payload, which must be the value of the request's only item, or null.</param>
+    /// <param name="request">The decoded request, or null if the message is invalid.</param>
     public static WireFault Read(ReadOnlyMemory<byte> message, ValueStream? rest, out PeerRequest? request)
     {
         request = null;

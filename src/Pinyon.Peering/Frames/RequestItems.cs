@@ -6,24 +6,26 @@ using Pinyon.Store;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>The items of a request, as bytes and back.</summary>
+/// <summary>Encodes and decodes the individual items within a request.</summary>
 internal static class RequestItems
 {
-    // item    fields u16 | key length u16 | key | what the bits of fields say, in their order
+    // Wire format of an item: field mask u16 | key length u16 | key | the fields whose bits are set, in this order:
     //
-    // Value       length u32; the bytes stand in the payload
-    // Flags       u32
-    // TimeToLive  ms i64
-    // When        u8
-    // Expected    version u64
-    // TimeToIdle  ms i64
-    // Tags        number u8 | for each: length u8 | tag
-    // Hot         nothing more
-    // State       version u64 | marks u8 | refresh ms i64 | grace ms i64
-    // Update      kind u8 | amount i64
-    // Scan        position u64 | count u32 | counts only u8 | pattern length u16 | pattern
+    //   value             length u32; the bytes are in the payload
+    //   flags             u32
+    //   time to live      ms i64
+    //   condition         u8
+    //   expected version  u64
+    //   time to idle      ms i64
+    //   tags              count u8 | for each tag: length u8 | tag
+    //   hot               no data
+    //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64
+    //   update            kind u8 | amount i64
+    //   scan              cursor u64 | count u32 | count only u8 | pattern length u16 | pattern
 
-    /// <summary>Bytes of an item without anything, such as that of a clear.</summary>
+    /// <summary>
+    /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
+    /// </summary>
     public const int SmallestSize = sizeof(ushort) + sizeof(ushort);
 
     private const int StateSize = 3 * sizeof(ulong) + 1;
@@ -58,7 +60,7 @@ internal static class RequestItems
         Provisional = 4,
     }
 
-    /// <summary>Bytes of an item, without its value.</summary>
+    /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
     public static int SizeOf(in PeerItem item)
     {
         int size = SmallestSize + item.Key.Bytes.Length;
@@ -108,7 +110,10 @@ internal static class RequestItems
         if (item.Scan is { } scan) Write(scan, ref message);
     }
 
-    /// <summary>Reads an item that came from the network, if nothing is wrong with it.</summary>
+    /// <summary>
+    /// Decodes one item and validates it for <paramref name="operation"/>. Returns <see cref="WireFault.None"/> on
+    /// success.
+    /// </summary>
     public static WireFault Read(PeerOperation operation, ref MessageReader message, out PeerItem item)
     {
         item = default;
@@ -127,7 +132,7 @@ internal static class RequestItems
             return JudgeDetail(operation, item);
         }
 
-        // In the order of the bits.
+        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
         ValueStream? stream = null;
         item = new PeerItem(
             known,
@@ -164,7 +169,7 @@ internal static class RequestItems
 
     private static byte ToWire(Condition condition) => condition <= Condition.IfVersion
         ? (byte)condition
-        : throw new ArgumentOutOfRangeException(nameof(condition), condition, "It does not travel.");
+        : throw new ArgumentOutOfRangeException(nameof(condition), condition, "Peers do not accept this condition.");
 
     private static void WriteTags(ImmutableArray<ReadOnlyMemory<byte>> tags, ref MessageWriter message)
     {
@@ -221,8 +226,8 @@ internal static class RequestItems
             case Fields.State:
                 PeerState state = ReadState(ref message);
                 item = item with { State = state };
-                return state.Version == 0 ? WireFault.NoState
-                    : (state.RefreshIn | state.Grace) < 0 ? WireFault.BadTime : WireFault.None;
+                if (state.Version == 0) return WireFault.NoState;
+                return (state.RefreshIn | state.Grace) < 0 ? WireFault.BadTime : WireFault.None;
             case Fields.Update:
                 var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
                 item = item with { Update = update };
@@ -265,16 +270,22 @@ internal static class RequestItems
     private static WireFault JudgeKey(PeerOperation operation, int length) => operation switch
     {
         PeerOperation.Clear or PeerOperation.Scan => length == 0 ? WireFault.None : WireFault.LongKey,
-        PeerOperation.Take => WireFault.None,   // without a name, a member only asks
+        // The key, a member name, is omitted when the sender only queries the slots.
+        PeerOperation.Take => WireFault.None,
         PeerOperation.RemoveTag when length > PeerItem.MaxTagLength => WireFault.BadTag,
         _ => length == 0 ? WireFault.EmptyKey : WireFault.None,
     };
 
-    // A state goes with any operation but these two; what else an operation does not know does not belong to it.
+    // Checks that an item has update or scan parameters exactly when the operation is Update or Scan, and that a
+    // replicated item has an entry state. Other operations may also carry an entry state.
     private static WireFault JudgeDetail(PeerOperation operation, in PeerItem item)
     {
-        if (operation is PeerOperation.Update != item.Update is not null) return WireFault.BadUpdate;
-        if (operation is PeerOperation.Scan != item.Scan is not null) return WireFault.BadScan;
+        bool hasUpdate = item.Update is not null;
+        if (hasUpdate != (operation is PeerOperation.Update)) return WireFault.BadUpdate;
+
+        bool hasScan = item.Scan is not null;
+        if (hasScan != (operation is PeerOperation.Scan)) return WireFault.BadScan;
+
         return operation is PeerOperation.Replicate && item.State is null ? WireFault.NoState : WireFault.None;
     }
 }

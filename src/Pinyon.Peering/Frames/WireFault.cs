@@ -2,63 +2,74 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>Why the bytes of a request or reply are not accepted.</summary>
+/// <summary>The reason why a message from another member could not be decoded or failed validation.</summary>
 internal enum WireFault
 {
     None,
 
-    /// <summary>Not of this layout: something is missing, or left over, or a text is not UTF-8.</summary>
+    /// <summary>The message is truncated, has trailing bytes, or contains invalid UTF-8.</summary>
     Malformed,
 
-    /// <summary>An operation or a field that this version does not know, and must not skip.</summary>
+    /// <summary>
+    /// The message has an operation or field that this version does not support and cannot safely skip.
+    /// </summary>
     Unsupported,
 
-    /// <summary>No header came with the request.</summary>
+    /// <summary>The request's header is empty.</summary>
     NoHeader,
 
-    /// <summary>The group's name is empty or longer than 255 characters.</summary>
+    /// <summary>The group name is empty or longer than 255 characters.</summary>
     BadGroup,
 
-    /// <summary>The sender's name is longer than 255 characters.</summary>
+    /// <summary>The lease holder's name in the request header is longer than 255 characters.</summary>
     BadHolder,
 
-    /// <summary>A request for nothing.</summary>
+    /// <summary>The request has no items, but its operation requires at least one.</summary>
     NoItems,
 
-    /// <summary>More items than <see cref="RequestCodec.MaxItems"/>, or than the operation takes.</summary>
+    /// <summary>
+    /// The message has more items than <see cref="RequestCodec.MaxItems"/>, or more than its operation allows.
+    /// </summary>
     TooManyItems,
 
     EmptyKey,
 
-    /// <summary>More than <see cref="CacheKey.MaxLength"/> bytes, or a key where none belongs.</summary>
+    /// <summary>
+    /// A key is longer than <see cref="CacheKey.MaxLength"/> bytes, or the operation does not allow a key.
+    /// </summary>
     LongKey,
 
-    /// <summary>More milliseconds than a signed 64-bit number holds, in any field.</summary>
+    /// <summary>A duration in milliseconds does not fit in a signed 64-bit integer.</summary>
     BadTime,
 
     UnknownCondition,
 
-    /// <summary>More than <see cref="PeerItem.MaxTags"/>.</summary>
+    /// <summary>An item has more than <see cref="PeerItem.MaxTags"/> tags.</summary>
     TooManyTags,
 
-    /// <summary>Empty, or longer than <see cref="PeerItem.MaxTagLength"/>.</summary>
+    /// <summary>A tag is empty or longer than <see cref="PeerItem.MaxTagLength"/> bytes.</summary>
     BadTag,
 
-    /// <summary>A state without a version, or none where it belongs.</summary>
+    /// <summary>A replicated item has no entry state, or an entry state has no version.</summary>
     NoState,
 
     UnknownStatus,
 
     /// <summary>
-    /// An item to update does not say how, says what is not known, or names a place below 0. Or another item says how.
+    /// An item's update is missing, has an unknown kind or a negative offset, or is attached to an operation other than
+    /// <see cref="PeerOperation.Update"/>.
     /// </summary>
     BadUpdate,
 
     /// <summary>
-    /// An item to scan says not what, looks at nothing, or has too long a pattern. Or another item says what.
+    /// An item's scan parameters are missing, have a count of zero or an overlong pattern, or are attached to an
+    /// operation other than <see cref="PeerOperation.Scan"/>.
     /// </summary>
     BadScan,
 
-    /// <summary><c>moved</c> without an owner, or with one whose name, address or weight cannot be.</summary>
+    /// <summary>
+    /// A <see cref="PeerStatus.Moved"/> result has no owner or an owner with an invalid name, address or weight, or
+    /// another result has an owner.
+    /// </summary>
     BadOwner,
 }

@@ -2,32 +2,32 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Frames;
 
-/// <summary>The sentences for people that go with each <see cref="WireFault"/>.</summary>
+/// <summary>Provides the error message for each <see cref="WireFault"/>.</summary>
 internal static class WireFaultText
 {
     public static string Describe(WireFault fault) => fault switch
     {
-        WireFault.Malformed => "The message does not have the layout of a request or reply.",
-        WireFault.Unsupported => "The message has an operation or a field that this version does not know.",
+        WireFault.Malformed => "The message is malformed: it is not a valid request or reply.",
+        WireFault.Unsupported => "The message has an operation or a field that this version does not support.",
         WireFault.NoHeader => "The request has no header.",
         WireFault.BadGroup => "The group's name must have 1 to 255 characters.",
         WireFault.BadHolder => "The sender's name has more than 255 characters.",
         WireFault.NoItems => "The request has no items.",
         WireFault.TooManyItems =>
-            $"The message has more items than its operation takes, at most {RequestCodec.MaxItems}.",
+            $"The message has more items than its operation allows, at most {RequestCodec.MaxItems}.",
         WireFault.EmptyKey => "A key is empty.",
-        WireFault.LongKey => $"A key has more than {CacheKey.MaxLength} bytes, or stands where none belongs.",
+        WireFault.LongKey => $"A key has more than {CacheKey.MaxLength} bytes, or the operation allows no key.",
         WireFault.BadTime => "A time in milliseconds is out of range.",
-        WireFault.UnknownCondition => "A condition is not known.",
+        WireFault.UnknownCondition => "An item has an unknown write condition.",
         WireFault.TooManyTags => $"An item has more than {PeerItem.MaxTags} tags.",
         WireFault.BadTag => $"A tag must have 1 to {PeerItem.MaxTagLength} bytes.",
-        WireFault.NoState => "An item for a replica has no state, or a state has no version.",
-        WireFault.UnknownStatus => "A result has no known status.",
+        WireFault.NoState => "A replicated item has no entry state, or an entry state has no version.",
+        WireFault.UnknownStatus => "A result has an unknown status.",
         WireFault.BadUpdate =>
-            "An item to update has no update, an unknown one or one at a place below 0; or another item has one.",
+            "Invalid update: it is missing, has an unknown kind or a negative offset, or belongs to another operation.",
         WireFault.BadScan =>
-            "An item to scan has no scan, one of no entries or too long a pattern; or another item has one.",
+            "Invalid scan: it is missing, has a zero count or an overlong pattern, or belongs to another operation.",
         WireFault.BadOwner => "A moved result does not name a valid owner.",
-        _ => "Nothing is wrong.",
+        _ => "The message is valid.",
     };
 }

@@ -7,28 +7,40 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Gossip;
 
-/// <summary>Sends gossip to the port of other nodes: to members by the lane that is there, to others by one for each
-/// message.</summary>
+/// <summary>
+/// Sends gossip messages to the peer ports of other nodes, over the existing peer connection if there is one, and
+/// otherwise over a new connection for each message.
+/// </summary>
 /// <remarks>
-/// Others are seeds and the dead, and members whose lane may be broken: after a cut of a minute, TCP may wait another
-/// one before it sends anything again over an old connection.
+/// New connections are used for seeds, for dead members, and for members whose connection may be broken: after a
+/// one-minute network partition, TCP may wait another minute before it retransmits on an old connection.
 /// </remarks>
-/// <param name="options">Identity and clock.</param>
-/// <param name="find">Finds the connections to a member; null = there are none.</param>
+/// <param name="options">Provides the TLS identity and the clock.</param>
+/// <param name="find">Returns the existing client for a member, or null if there is none.</param>
 internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer?> find) : IGossipTransport
 {
-    /// <summary>Messages by a lane of their own at once. Others are lost, as any message may be: a sender can name
-    /// whatever addresses it likes for the answers.</summary>
+    /// <summary>
+    /// The maximum number of messages that are sent concurrently over new connections. Further messages are dropped,
+    /// which gossip tolerates. The limit is needed because a sender can name arbitrary reply addresses.
+    /// </summary>
     public const int MaxSends = 64;
 
-    /// <summary>As many of them may go to nodes that are no members.</summary>
+    /// <summary>
+    /// The limit on concurrent sends at which messages to unknown members are dropped, which reserves the rest of
+    /// <see cref="MaxSends"/> for members and seeds.
+    /// </summary>
     public const int MaxToStrangers = MaxSends / 2;
 
-    /// <summary>Addresses that get a message if a host has several, as the name of a service that all members
-    /// share.</summary>
+    /// <summary>
+    /// The maximum number of IP addresses that receive a message when a seed's host name resolves to several, as a
+    /// service name shared by all members does.
+    /// </summary>
     private const int MaxAddresses = 16;
 
-    /// <summary>A later one is useless: its sender counts the receiver as silent.</summary>
+    /// <summary>
+    /// The timeout for sending one gossip message. A later delivery would be useless, because the sender has by then
+    /// counted the recipient as unresponsive.
+    /// </summary>
     private static readonly TimeSpan SendTime = TimeSpan.FromSeconds(1);
 
     private int _sends;
@@ -53,7 +65,7 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
             return;
         }
 
-        // A seed by its host name, which is resolved each time: other members may be there today.
+        // The recipient is a seed given by host name. Resolve the name every time, because its addresses can change.
         IPAddress[] addresses = await Dns.GetHostAddressesAsync(to.Address.Host, either.Token);
         await Task.WhenAll(addresses.Take(MaxAddresses).Select(
             address => SendAsync(to, address.ToString(), message, MaxSends, either.Token)));
@@ -79,10 +91,16 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
         await using Stream lane = await PeerSocket.ConnectAsync(
             new HostPort(host, to.Address.Port), options.Identity, name, PeerProtocols.Lane, cancellationToken);
         await lane.WriteAsync(WithPing(message), cancellationToken);
-        if (!await HasPongAsync(lane, cancellationToken)) throw new IOException("The lane ended before it was read.");
+        if (!await HasPongAsync(lane, cancellationToken))
+        {
+            throw new IOException("The connection closed before the gossip message was acknowledged.");
+        }
     }
 
-    /// <summary>All that a lane for one message carries: its pong says that the message was read.</summary>
+    /// <summary>
+    /// Builds everything that is sent on a single-use connection: a hello, the gossip message and a ping. The pong
+    /// confirms that the recipient has read the message.
+    /// </summary>
     private static byte[] WithPing(ReadOnlyMemory<byte> message)
     {
         byte[] hello = new LaneHello(PeerHello.Unknown).ToBytes();

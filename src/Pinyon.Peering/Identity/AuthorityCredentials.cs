@@ -5,7 +5,10 @@ using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>A certificate from a CA of the cluster. Members are those that have one too.</summary>
+/// <summary>
+/// Credentials based on a certificate issued by the cluster's CA. Any node with a valid certificate from that CA is
+/// accepted as a member.
+/// </summary>
 internal sealed class AuthorityCredentials : Credentials
 {
     private AuthorityCredentials(SslStreamCertificateContext own, X509Certificate2Collection authorities)
@@ -13,12 +16,15 @@ internal sealed class AuthorityCredentials : Credentials
     {
     }
 
-    /// <param name="name">This member's name, which the certificate must have as a DNS name.</param>
-    /// <param name="certificate">The content of a PEM file: the certificate, and those between it and the CA.</param>
-    /// <param name="key">The content of a PEM file with the certificate's private key.</param>
-    /// <param name="authorities">The content of a PEM file with the CA, or with two while they change.</param>
-    /// <exception cref="InvalidDataException">The other members would refuse the certificate.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">A file cannot be read.</exception>
+    /// <summary>
+    /// Parses the credentials from PEM data, and verifies that other members would accept the certificate.
+    /// </summary>
+    /// <param name="name">This member's name, which must be a DNS name in the certificate.</param>
+    /// <param name="certificate">The PEM data of the certificate, followed by any intermediate certificates.</param>
+    /// <param name="key">The PEM data of the certificate's private key.</param>
+    /// <param name="authorities">The PEM data of the CA certificate, or of two during a CA rotation.</param>
+    /// <exception cref="InvalidDataException">Other members would reject the certificate.</exception>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">The PEM data cannot be parsed.</exception>
     public static AuthorityCredentials Read(string name, byte[] certificate, byte[] key, byte[] authorities)
     {
         X509Certificate2Collection roots = [];
@@ -41,7 +47,10 @@ internal sealed class AuthorityCredentials : Credentials
         return names.Length > 0 ? names : throw new AuthenticationException("its certificate has no DNS name");
     }
 
-    /// <summary>Finds at the start what the other members would find at every connection.</summary>
+    /// <summary>
+    /// Validates this node's own certificate as other members would, so that a bad certificate is reported when it is
+    /// loaded rather than on every connection.
+    /// </summary>
     private void CheckOwn(string name)
     {
         using var chain = new X509Chain { ChainPolicy = MakePolicy() };

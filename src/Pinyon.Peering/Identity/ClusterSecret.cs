@@ -5,21 +5,28 @@ using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>A secret that all members know. It proves self-signed certificates, so a cluster needs no CA.</summary>
+/// <summary>
+/// A secret shared by all members, which authenticates their self-signed certificates with an HMAC so that the cluster
+/// needs no CA.
+/// </summary>
 /// <remarks>
-/// The proof covers the public key, and TLS shows that its holder has the private one. So a proof that was recorded is
-/// worthless to others, and nothing that is sent helps to guess the secret faster than to guess 128 random bits.
+/// The HMAC covers the certificate's public key, and TLS proves that the peer has the private key. A recorded
+/// certificate is therefore useless to an attacker, and nothing on the wire makes the secret easier to guess than 128
+/// random bits.
 /// </remarks>
 internal sealed class ClusterSecret
 {
-    // The proof is an extension of the certificate:
+    // The proof of membership is stored in a certificate extension:
     //
     //   | MAC, 32 bytes | name, UTF-8 |
     //
     //   MAC = HMAC-SHA256(key, length of the name u16, little endian | name | public key as SubjectPublicKeyInfo)
     //   key = HKDF-SHA256(secret, info "pinyon member 1")
 
-    /// <summary>Made from a random UUID (ITU-T X.667), so it needs no registration.</summary>
+    /// <summary>
+    /// The object identifier of the certificate extension that holds the proof of membership. It is derived from a
+    /// random UUID (ITU-T X.667), so it needs no registration.
+    /// </summary>
     public const string ProofOid = "2.25.213503186099254360124012657609447653735";
 
     private const int MinBytes = 16;
@@ -30,22 +37,29 @@ internal sealed class ClusterSecret
     private ClusterSecret(byte[] secret) => _key = HKDF.DeriveKey(
         HashAlgorithmName.SHA256, secret, HMACSHA256.HashSizeInBytes, info: "pinyon member 1"u8.ToArray());
 
-    /// <summary>Reads one or two secrets, each a line of hexadecimal digits; # begins a comment.</summary>
-    /// <exception cref="InvalidDataException">The text is something else; the message ends a sentence.</exception>
+    /// <summary>
+    /// Parses the contents of a secret file: one or two secrets, each a line of hexadecimal digits. A <c>#</c> starts a
+    /// comment.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// The text is invalid. The message is a phrase intended to follow the file's name.
+    /// </exception>
     public static IReadOnlyList<ClusterSecret> Parse(string text)
     {
         string[] lines = [.. text.Split('\n').Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0)];
         if (lines.Length is 0 or > 2)
         {
-            throw new InvalidDataException($"contains {lines.Length} secrets, not one, or two while they change");
+            throw new InvalidDataException($"contains {lines.Length} secrets; expected one, or two during a rotation");
         }
 
         return [.. lines.Select(Read)];
     }
 
-    /// <summary>Makes a fresh key and a certificate with the proof.</summary>
+    /// <summary>
+    /// Generates a key pair and a self-signed certificate that carries the proof of membership for this secret.
+    /// </summary>
     /// <param name="name">The member's name.</param>
-    /// <param name="now">The certificate is valid from the day before.</param>
+    /// <param name="now">The current time. The certificate is valid from one day earlier.</param>
     public X509Certificate2 Issue(string name, DateTimeOffset now)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -55,7 +69,10 @@ internal sealed class ClusterSecret
         return request.CreateSelfSigned(now.AddDays(-1), now.AddYears(100));
     }
 
-    /// <summary>The member's name that the certificate proves; null = it proves none.</summary>
+    /// <summary>
+    /// Verifies a certificate's proof of membership against this secret. Returns the member's name, or null if the
+    /// proof is missing or invalid.
+    /// </summary>
     public string? FindName(X509Certificate2 certificate)
     {
         byte[]? proof = certificate.Extensions[ProofOid]?.RawData;
@@ -70,7 +87,7 @@ internal sealed class ClusterSecret
         if (line.Length < 2 * MinBytes || line.Length % 2 != 0 || !line.All(char.IsAsciiHexDigit))
         {
             throw new InvalidDataException(
-                $"must contain at least {2 * MinBytes} hexadecimal digits a line, as 'openssl rand -hex 32' writes");
+                $"must contain at least {2 * MinBytes} hexadecimal digits per line, as from 'openssl rand -hex 32'");
         }
 
         return new ClusterSecret(Convert.FromHexString(line));

@@ -3,31 +3,39 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>What this process shows to other members, and how it judges what they show. Never changes.</summary>
-/// <param name="own">This process's certificate.</param>
-/// <param name="authorities">The CAs of the cluster; empty if there is none.</param>
+/// <summary>
+/// An immutable pair of this node's TLS certificate and the rules for validating other members' certificates.
+/// </summary>
+/// <param name="own">This node's certificate.</param>
+/// <param name="authorities">The cluster's CA certificates. Empty if the cluster uses a shared secret.</param>
 internal abstract class Credentials(SslStreamCertificateContext own, X509Certificate2Collection authorities)
 {
     public SslStreamCertificateContext Own => own;
 
-    /// <summary>How .NET checks a certificate before <see cref="FindNames"/> sees it.</summary>
+    /// <summary>
+    /// Creates the policy with which .NET builds a remote certificate's chain before <see cref="FindNames"/> is called.
+    /// The policy trusts only the cluster's CAs.
+    /// </summary>
     public X509ChainPolicy MakePolicy()
     {
         var policy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
-            DisableCertificateDownloads = true,   // a stranger's certificate must not make this node call other hosts
+            // An untrusted certificate must not cause this node to contact other hosts.
+            DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.AddRange(authorities);
         return policy;
     }
 
-    /// <summary>The names of the member that showed a certificate.</summary>
-    /// <param name="certificate">Its holder has the private key.</param>
-    /// <param name="chain">What came of the check by <see cref="MakePolicy"/>.</param>
+    /// <summary>Validates a remote certificate and returns the member names that it authenticates.</summary>
+    /// <param name="certificate">
+    /// The remote certificate. TLS has already verified that the peer has its private key.
+    /// </param>
+    /// <param name="chain">The certificate's chain, built with the policy from <see cref="MakePolicy"/>.</param>
     /// <exception cref="System.Security.Authentication.AuthenticationException">
-    /// It is no member's; the message ends a sentence.
+    /// The certificate does not belong to a member. The message is a phrase intended to be appended to another message.
     /// </exception>
     public abstract IReadOnlyList<string> FindNames(X509Certificate2 certificate, X509Chain chain);
 }

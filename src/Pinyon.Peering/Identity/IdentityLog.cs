@@ -3,19 +3,21 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Peering.Identity;
 
+/// <summary>Log messages about credential files and the authentication of peers.</summary>
 internal static partial class IdentityLog
 {
-    [LoggerMessage(40, LogLevel.Information, "{Files} changed, and the new content is used from now on.")]
+    [LoggerMessage(40, LogLevel.Information, "Reloaded the changed credential files {Files}.")]
     public static partial void Changed(ILogger logger, string files);
 
-    [LoggerMessage(41, LogLevel.Warning, "A changed file cannot be used, and the old content stays valid. {Fault}")]
-    public static partial void NotChanged(ILogger logger, string fault);
+    [LoggerMessage(41, LogLevel.Warning,
+        "A changed credential file cannot be used; the previous credentials stay in effect until it is fixed. {Error}")]
+    public static partial void NotChanged(ILogger logger, string error);
 
     [LoggerMessage(42, LogLevel.Warning,
-        "Everyone who can connect to {EndPoint} can read and write all entries, unencrypted. Give all members a secret "
-            + "file or certificates instead.")]
+        "Everyone who can connect to {EndPoint} can read and write all entries, unencrypted. To secure the peer port, "
+            + "configure a secret file or certificates on all members.")]
     public static partial void Insecure(ILogger logger, EndPoint endPoint);
 
-    [LoggerMessage(43, LogLevel.Warning, "A connection to the port of members was closed, from {From}: {Reason}")]
+    [LoggerMessage(43, LogLevel.Warning, "Rejected a connection to the peer port from {From}: {Reason}")]
     public static partial void Refused(ILogger logger, EndPoint? from, string reason);
 }

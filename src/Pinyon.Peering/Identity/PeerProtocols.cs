@@ -3,14 +3,17 @@ using System.Security.Authentication;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>What members agree on when they connect.</summary>
+/// <summary>The TLS version and ALPN protocol name that members use to connect to each other.</summary>
 internal static class PeerProtocols
 {
-    // All members are of this library, so there is no older version to talk to, and TLS 1.3 hides the certificates.
+    // Require TLS 1.3, which encrypts the certificates. All members run this library, so older versions are never
+    // needed.
 #pragma warning disable CA5398
     public const SslProtocols Tls = SslProtocols.Tls13;
 #pragma warning restore CA5398
 
-    /// <summary>The name of lanes in ALPN; what is long uses HTTP/2's.</summary>
+    /// <summary>
+    /// The ALPN protocol name of framed peer connections. Bulk connections use the standard name of HTTP/2.
+    /// </summary>
     public static readonly SslApplicationProtocol Lane = new("pinyon-lane");
 }

@@ -4,13 +4,14 @@ using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>A certificate with its private key, from two PEM files.</summary>
+/// <summary>Loads a certificate and its private key from PEM data.</summary>
 internal static class PemCertificate
 {
-    /// <param name="certificate">The certificate's file, followed by those between it and the CA.</param>
-    /// <param name="key">The file of its private key.</param>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">A file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">The key is that of another certificate.</exception>
+    /// <summary>Creates a TLS certificate context from the contents of two PEM files.</summary>
+    /// <param name="certificate">The PEM data of the certificate, followed by any intermediate certificates.</param>
+    /// <param name="key">The PEM data of the private key.</param>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">The PEM data cannot be parsed.</exception>
+    /// <exception cref="InvalidDataException">The private key does not match the certificate.</exception>
     public static SslStreamCertificateContext Read(byte[] certificate, byte[] key)
     {
         string text = Encoding.ASCII.GetString(certificate);
@@ -23,7 +24,7 @@ internal static class PemCertificate
         }
         catch (ArgumentException fault)
         {
-            throw new InvalidDataException("the key is that of another certificate", fault);
+            throw new InvalidDataException("the private key does not match the certificate", fault);
         }
     }
 }

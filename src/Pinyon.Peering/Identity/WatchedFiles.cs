@@ -4,10 +4,13 @@ using Pinyon.Observation;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>What some files say now: they are read every second.</summary>
+/// <summary>
+/// Holds a value parsed from a set of files, and reloads the value when the files change. The files are polled every
+/// second.
+/// </summary>
 /// <remarks>
-/// A new content counts when two reads in a row agree, so no half-written file does. One that cannot be used changes
-/// nothing, and is logged once.
+/// New contents are used only after two consecutive reads agree, so that a partly written file is ignored. Invalid
+/// contents leave the current value unchanged and are logged once.
 /// </remarks>
 internal sealed class WatchedFiles<T> : IDisposable
     where T : class
@@ -25,12 +28,13 @@ internal sealed class WatchedFiles<T> : IDisposable
     private byte[][] _seen;
     private string _fault = "";
 
-    /// <param name="files">The files, which are used together.</param>
-    /// <param name="open">Returns the content of one of them; the message of what it throws names the file.</param>
-    /// <param name="read">Makes sense of their contents, in the same order.</param>
-    /// <param name="logger">Gets one line for each change, and one for each new fault.</param>
-    /// <param name="time">The clock that says when to read them again.</param>
-    /// <exception cref="InvalidDataException">They cannot be used; the message says why.</exception>
+    /// <summary>Loads the files and starts polling them.</summary>
+    /// <param name="files">The paths of the files, which are parsed together.</param>
+    /// <param name="open">Reads one file. Its exceptions must name the file in their message.</param>
+    /// <param name="read">Parses the contents of all files, given in the order of <paramref name="files"/>.</param>
+    /// <param name="logger">Receives one message for each reload and for each new error.</param>
+    /// <param name="time">The clock for the polling timer.</param>
+    /// <exception cref="InvalidDataException">The files cannot be read or are invalid.</exception>
     public WatchedFiles(
         string[] files, Func<string, byte[]> open, Func<byte[][], T> read, ILogger logger, TimeProvider time)
     {
@@ -53,7 +57,7 @@ internal sealed class WatchedFiles<T> : IDisposable
 
     public T Current => _current;
 
-    /// <summary>Stops reading the files.</summary>
+    /// <summary>Stops polling the files.</summary>
     public void Dispose() => _timer.Dispose();
 
     private static bool IsOfFiles(Exception fault) => fault is IOException or UnauthorizedAccessException
@@ -78,7 +82,7 @@ internal sealed class WatchedFiles<T> : IDisposable
 
     private void Look()
     {
-        if (!_looking.TryEnter()) return;   // the previous read is still running
+        if (!_looking.TryEnter()) return; // The previous poll is still running.
         try
         {
             byte[][] content = ReadFiles();
@@ -96,7 +100,7 @@ internal sealed class WatchedFiles<T> : IDisposable
         }
         catch (Exception fault)
         {
-            // Nothing above a timer takes an exception: it would end the process.
+            // Catch every exception, because an unhandled exception in a timer callback terminates the process.
             if (fault.Message != _fault) IdentityLog.NotChanged(_logger, fault.Message);
             _fault = fault.Message;
         }

@@ -2,11 +2,12 @@ using System.Buffers;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Frames that wait to be sent, one behind the other.</summary>
+/// <summary>A growable buffer of encoded frames that are waiting to be written to a peer connection.</summary>
 internal sealed class LaneBuffer : IBufferWriter<byte>
 {
-    // Frames lie in blocks, each whole in one of them. A single array that grows would leave its smaller copies to the
-    // collector, as much again as what waits for a slow reader. The first block is the buffer's own, others are lent.
+    // Frames are stored in a list of blocks, and no frame spans two blocks. A single growing array would instead leave
+    // its discarded copies to the garbage collector, doubling the memory used for a slow reader. The first block is
+    // permanent, and the others are rented from the array pool.
 
     private const int FirstSize = 16 << 10;
     private const int BlockSize = 64 << 10;
@@ -14,26 +15,28 @@ internal sealed class LaneBuffer : IBufferWriter<byte>
     private readonly byte[] _first = new byte[FirstSize];
     private readonly List<ArraySegment<byte>> _full = [];
     private byte[] _last;
-    private int _start;   // of the frame that is being added
+    private int _start; // The offset of the frame that is being added.
     private int _end;
 
     public LaneBuffer() => _last = _first;
 
-    /// <summary>Bytes of all frames.</summary>
+    /// <summary>The total size of all buffered frames, in bytes.</summary>
     public int Length { get; private set; }
 
     public int Blocks => _full.Count + 1;
 
-    /// <summary>What was written into a block.</summary>
+    /// <summary>Gets the bytes that have been written to the block with the given index.</summary>
     public ReadOnlyMemory<byte> this[int block] => block < _full.Count ? _full[block] : _last.AsMemory(0, _end);
 
-    /// <summary>Appends a frame.</summary>
-    /// <param name="call">The call that it belongs to.</param>
-    /// <param name="kind">What it is.</param>
-    /// <param name="message">Its message.</param>
-    /// <param name="encode">Writes the message.</param>
-    /// <param name="most">The longest message to accept.</param>
-    /// <returns>False: the message is longer; nothing is added, as if encoding fails.</returns>
+    /// <summary>Encodes a message and appends it as one frame.</summary>
+    /// <param name="call">The ID of the request that the frame belongs to.</param>
+    /// <param name="kind">The frame's type.</param>
+    /// <param name="message">The message to encode.</param>
+    /// <param name="encode">The function that encodes the message.</param>
+    /// <param name="most">The maximum encoded length of the message, in bytes.</param>
+    /// <returns>
+    /// False if the message is too long. Nothing is appended in that case, or if <paramref name="encode"/> throws.
+    /// </returns>
     public bool TryAdd<T>(uint call, LaneKind kind, T message, Action<T, IBufferWriter<byte>> encode, int most)
     {
         _start = _end;
@@ -59,13 +62,18 @@ internal sealed class LaneBuffer : IBufferWriter<byte>
         return isAdded;
     }
 
-    /// <summary>Forgets all frames, after they were sent.</summary>
+    /// <summary>
+    /// Removes all frames and returns the rented blocks to the pool. Called after the frames have been sent.
+    /// </summary>
     public void Clear()
     {
         foreach (ArraySegment<byte> block in _full) Return(block.Array!);
         _full.Clear();
         Return(_last);
-        (_last, _start, _end, Length) = (_first, 0, 0, 0);
+        _last = _first;
+        _start = 0;
+        _end = 0;
+        Length = 0;
     }
 
     public void Advance(int count) => _end += count;
@@ -82,7 +90,8 @@ internal sealed class LaneBuffer : IBufferWriter<byte>
         return _last.AsSpan(_end);
     }
 
-    // A frame for which the block is too short moves on to the next one, with what it has so far.
+    // Ensures that count more bytes can be written. If the current block is too small, the partly written frame is
+    // moved to a new block.
     private void EnsureFree(int count)
     {
         if (_last.Length - _end >= count) return;
@@ -92,7 +101,9 @@ internal sealed class LaneBuffer : IBufferWriter<byte>
         _last.AsSpan(_start, begun).CopyTo(next);
         if (_start > 0) _full.Add(new ArraySegment<byte>(_last, 0, _start));
         else Return(_last);
-        (_last, _start, _end) = (next, 0, begun);
+        _last = next;
+        _start = 0;
+        _end = begun;
     }
 
     private void Return(byte[] block)

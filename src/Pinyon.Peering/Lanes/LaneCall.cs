@@ -3,7 +3,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>A request that waits for its reply. Pooled: its lane reuses it once the reply is taken.</summary>
+/// <summary>
+/// The awaitable state of a request that is waiting for its reply on a peer connection. Instances are pooled, and are
+/// reused after the caller has retrieved the result.
+/// </summary>
 internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
 {
     private ManualResetValueTaskSourceCore<PeerReply> _core;
@@ -11,24 +14,29 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
     private PeerReply? _reply;
     private Exception? _fault;
 
-    /// <summary>Matches a reply to its request.</summary>
+    /// <summary>The request ID, which the reply repeats so that it can be matched to this request.</summary>
     public uint Number { get; set; }
 
-    /// <summary>What was asked; null between two uses.</summary>
+    /// <summary>The request that was sent, or null while this instance is in the pool.</summary>
     public PeerRequest? Request { get; set; }
 
-    /// <summary>The deadline, as a timestamp of the lane's clock.</summary>
+    /// <summary>The request's deadline, as a timestamp of the connection's <see cref="TimeProvider"/>.</summary>
     public long Due { get; set; }
 
     public ValueTask<PeerReply> Answer => new(this, _core.Version);
 
-    /// <summary>Cancelled when the caller leaves; set before the request is sent.</summary>
+    /// <summary>The caller's cancellation token. Set before the request is sent.</summary>
     public CancellationToken Leaving { get; set; }
 
-    /// <summary>Whether its caller waits on a thread of its own, which completing the call only wakes.</summary>
+    /// <summary>
+    /// Whether the caller is synchronous and blocks its own thread. Completing such a request only wakes that thread,
+    /// and runs no caller code inline.
+    /// </summary>
     public bool IsBlocking { get; set; }
 
-    /// <summary>Ends the call when its caller leaves.</summary>
+    /// <summary>
+    /// Registers a callback that cancels the request when the caller's cancellation token is cancelled.
+    /// </summary>
     public void Watch()
     {
         if (Leaving.CanBeCanceled)
@@ -38,10 +46,18 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
         }
     }
 
-    /// <summary>Stores the outcome for <see cref="Complete"/>.</summary>
-    public void Settle(PeerReply? reply, Exception? fault) => (_reply, _fault) = (reply, fault);
+    /// <summary>
+    /// Stores the reply or the exception without resuming the caller. <see cref="Complete"/> delivers it later.
+    /// </summary>
+    public void Settle(PeerReply? reply, Exception? fault)
+    {
+        _reply = reply;
+        _fault = fault;
+    }
 
-    /// <summary>Completes the call. The caller's continuation runs on this thread.</summary>
+    /// <summary>
+    /// Completes the request with the stored outcome, and runs the caller's continuation on the current thread.
+    /// </summary>
     public void Complete()
     {
         if (_fault is null)
@@ -55,14 +71,16 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
         }
     }
 
-    /// <summary>As <see cref="Complete"/>, but the caller continues on the thread pool, not on this thread.</summary>
+    /// <summary>
+    /// Completes the request with the stored outcome, and queues the caller's continuation to the thread pool.
+    /// </summary>
     public void CompleteElsewhere()
     {
         _core.RunContinuationsAsynchronously = true;
         Complete();
     }
 
-    /// <summary>Fails the call. The caller continues on the thread pool, not on this thread.</summary>
+    /// <summary>Fails the request with an exception, and queues the caller's continuation to the thread pool.</summary>
     public void FailElsewhere(Exception fault)
     {
         _core.RunContinuationsAsynchronously = true;
@@ -77,10 +95,14 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
         }
         finally
         {
-            // Waits for a callback that is running, so that it cannot cancel the next request.
+            // Disposing the registration waits for a running cancellation callback, which could otherwise cancel the
+            // next request that reuses this instance.
             _leaving.Dispose();
             _leaving = default;
-            (_reply, _fault, Request, Leaving) = (null, null, null, default);
+            _reply = null;
+            _fault = null;
+            Request = null;
+            Leaving = default;
             _core.Reset();
             _core.RunContinuationsAsynchronously = false;
             calls.TakeBack(this);
@@ -101,7 +123,7 @@ internal sealed class LaneCall(LaneCalls calls) : IValueTaskSource<PeerReply>
 
     private void Leave(CancellationToken cancellationToken)
     {
-        // Before the call ends: it may then be used again, as soon as this callback returns.
+        // Read the request ID before failing the request, because this instance is reset and reused afterwards.
         uint? waiting = Request?.Operation.WaitsForLoads() == true ? Number : null;
         if (calls.Leave(this, new OperationCanceledException(cancellationToken)) && waiting is { } number)
         {

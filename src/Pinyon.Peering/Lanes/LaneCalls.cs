@@ -3,22 +3,30 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>The requests of a lane that have no reply yet, by number, with their deadlines.</summary>
-/// <param name="late">Creates the exception for a request whose deadline has passed.</param>
-/// <param name="observer">Learns how calls end, before their callers.</param>
-/// <param name="time">The clock of the deadlines.</param>
+/// <summary>
+/// Tracks the requests on one peer connection that are waiting for a reply, by request ID, and fails them when their
+/// deadlines pass.
+/// </summary>
+/// <param name="late">Creates the exception for a request that has timed out.</param>
+/// <param name="observer">Notified when a request completes, before its caller resumes.</param>
+/// <param name="time">The clock for the deadlines.</param>
 internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, TimeProvider time)
 {
-    // One timer serves all deadlines: it is set to the earliest and scans all calls when it fires. Deadlines are
-    // seconds and replies take microseconds, so this happens once in many thousand requests, and no request pays for a
-    // timer of its own.
+    // A single timer enforces all deadlines: it is set to the earliest deadline, and scans all pending requests when it
+    // fires. Timeouts are seconds while replies take microseconds, so a scan happens once in many thousands of
+    // requests, which is cheaper than a timer for each request.
 
-    /// <summary>The most calls at once. Each takes about 300 bytes, without its frame and its caller's state.</summary>
+    /// <summary>
+    /// The maximum number of pending requests on one connection. Each uses about 300 bytes, excluding its frame and the
+    /// caller's state.
+    /// </summary>
     public const int MaxOpen = 65_536;
 
     private const int MaxIdle = 1024;
 
-    /// <summary>The shortest time between two scans, however many different deadlines there are.</summary>
+    /// <summary>
+    /// The minimum interval between two scans for timed-out requests, however many different deadlines there are.
+    /// </summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly Lock _lock = new();
@@ -31,7 +39,10 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
 
     public IPeerObserver? Observer { get; } = observer;
 
-    /// <summary>Called with the number of a load whose caller has left: the other side still waits for it.</summary>
+    /// <summary>
+    /// Called with the request ID when a caller cancels a request that waits for a load, so that the server can be told
+    /// to stop waiting too.
+    /// </summary>
     public Action<uint>? Left { get; init; }
 
     public bool IsEmpty
@@ -45,8 +56,8 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
         }
     }
 
-    /// <summary>Opens a call.</summary>
-    /// <returns>False if <see cref="MaxOpen"/> calls are open or the lane has ended.</returns>
+    /// <summary>Registers a pending request, assigns its ID and starts its timeout.</summary>
+    /// <returns>False if <see cref="MaxOpen"/> requests are already pending or the connection has closed.</returns>
     public bool TryOpen(PeerRequest request, TimeSpan timeout, [NotNullWhen(true)] out LaneCall? call)
     {
         long now = time.GetTimestamp();
@@ -62,7 +73,7 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
             call.Request = request;
             call.Due = now + InTicks(timeout);
 
-            // Zero is the ping. After 2^32 calls the numbers start over, and those still in use are skipped.
+            // Find an unused request ID. Zero is reserved for pings, and IDs wrap around after 2^32 requests.
             while (++_last == 0 || !_open.TryAdd(_last, call))
             {
             }
@@ -73,11 +84,17 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
         }
     }
 
-    /// <summary>The time that a call has left, zero if none.</summary>
-    public TimeSpan TimeLeft(LaneCall call) => time.GetElapsedTime(time.GetTimestamp(), call.Due) is var left
-        && left > TimeSpan.Zero ? left : TimeSpan.Zero;
+    /// <summary>Returns the time left until a request's deadline, or zero if the deadline has passed.</summary>
+    public TimeSpan TimeLeft(LaneCall call)
+    {
+        TimeSpan left = time.GetElapsedTime(time.GetTimestamp(), call.Due);
+        return left > TimeSpan.Zero ? left : TimeSpan.Zero;
+    }
 
-    /// <summary>Removes the call of a reply, so that it can no longer time out. Null if it already ended.</summary>
+    /// <summary>
+    /// Removes and returns the request with the given ID when its reply arrives, so that it can no longer time out.
+    /// Returns null if the request has already completed.
+    /// </summary>
     public LaneCall? Take(uint number)
     {
         lock (_lock)
@@ -86,8 +103,8 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
         }
     }
 
-    /// <summary>Fails one call.</summary>
-    /// <returns>False: it had already ended.</returns>
+    /// <summary>Removes a pending request and fails it with the given exception.</summary>
+    /// <returns>False if the request has already completed.</returns>
     public bool Leave(LaneCall call, Exception fault)
     {
         lock (_lock)
@@ -102,7 +119,7 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
         return true;
     }
 
-    /// <summary>Fails all open calls, and every later one.</summary>
+    /// <summary>Fails all pending requests with the given exception, and rejects further requests.</summary>
     public void Close(Exception fault)
     {
         LaneCall[] rest;
@@ -147,7 +164,7 @@ internal sealed class LaneCalls(Func<Exception> late, IPeerObserver? observer, T
         _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, milliseconds)), Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Fails all calls whose deadline has passed.</summary>
+    /// <summary>Fails all requests whose deadline has passed, and schedules the next scan.</summary>
     private void Sweep()
     {
         List<LaneCall> overdue = [];

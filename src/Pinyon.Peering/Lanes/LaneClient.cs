@@ -8,25 +8,32 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>The client side of a lane, from its hello until it breaks: a protocol that others carry.</summary>
+/// <summary>
+/// The client side of the protocol on one peer connection: performs the handshake, sends requests and matches replies
+/// to them.
+/// </summary>
 /// <remarks>
-/// It sends by the stream that it is given. Received bytes are put into <see cref="Free"/> by its carrier: a thread
-/// that blocks (<see cref="Sockets.LaneReader"/>), or a loop in virtual time.
+/// This class writes to a stream but never reads from it. A driver receives bytes into <see cref="Free"/> and calls
+/// <see cref="Receive"/>. The driver is a dedicated thread (<see cref="Sockets.LaneReader"/>) in production, and a loop
+/// in virtual time in tests.
 /// </remarks>
 internal sealed class LaneClient
 {
-    // Requests of many callers are sent as they arrive; those that arrive during a write leave with the next one. The
-    // number of a reply finds its request, so a caller that gives up disturbs no other, and no request waits for the
-    // reply of another:
+    // Requests from many callers are multiplexed on the connection. A request is sent immediately, or with the next
+    // write if a write is in progress. Replies carry the request ID and may arrive in any order, so a slow or cancelled
+    // request does not affect the others:
     //
-    //   k1 ──► [k1] ───────────────────►        callers            any thread
-    //   k2 k3 k4  wait during the write          output             the thread that found it idle
+    //   k1 ──► [k1] ───────────────────►        callers      any thread
+    //   k2 k3 k4  queue during the write        writing      the thread that found the writer idle
     //         [k2 k3 k4] ──────────────►
-    //         ◄──────── [k1] [k3 k2 k4]          input              one thread, which completes the calls
+    //         ◄──────── [k1] [k3 k2 k4]         reading      one thread, which completes the requests
     //
-    // Until the member has answered the hello, requests wait, so a lane that ends before has sent none.
+    // Requests are queued until the member's hello arrives. If the connection fails before that, no request has been
+    // sent.
 
-    /// <summary>With more bytes than this waiting to be sent, new requests fail as busy.</summary>
+    /// <summary>
+    /// The maximum number of bytes that may be queued for sending. Beyond this limit, new requests fail as busy.
+    /// </summary>
     private const int MaxBacklog = 16 << 20;
 
     private readonly Member _member;
@@ -41,10 +48,11 @@ internal sealed class LaneClient
     private PeerException? _end;
     private volatile int _version;
 
-    /// <param name="member">The member.</param>
-    /// <param name="options">Limits and clock.</param>
-    /// <param name="observer">Learns how the lane opens and how requests end.</param>
-    /// <param name="fetch">Fetches replies that are too long for a lane.</param>
+    /// <summary>Creates the protocol state for a connection that is not open yet.</summary>
+    /// <param name="member">The member to send requests to.</param>
+    /// <param name="options">The connection's limits, timeouts and clock.</param>
+    /// <param name="observer">Notified when the connection opens and when requests complete.</param>
+    /// <param name="fetch">Fetches replies that are too large for the peer connection.</param>
     public LaneClient(Member member, LaneOptions options, IPeerObserver? observer, ParkedFetch fetch)
     {
         _member = member;
@@ -59,29 +67,36 @@ internal sealed class LaneClient
         _pulse = new LanePulse(this, options);
     }
 
-    /// <summary>Fetches the reply to a request that was too long for its lane.</summary>
-    /// <param name="ticket">What the member keeps it under.</param>
-    /// <param name="request">The request that it answers.</param>
-    /// <param name="timeout">The time that the request has left.</param>
-    /// <param name="cancellationToken">Cancelled when its caller leaves.</param>
-    /// <exception cref="PeerException">The reply did not come. The request may have been carried out.</exception>
+    /// <summary>Fetches a reply that the member deferred because it was too large for the peer connection.</summary>
+    /// <param name="ticket">The ID under which the member stores the reply.</param>
+    /// <param name="request">The request that the reply belongs to.</param>
+    /// <param name="timeout">The time left until the request's deadline.</param>
+    /// <param name="cancellationToken">The caller's cancellation token.</param>
+    /// <exception cref="PeerException">
+    /// The reply could not be fetched. The member may have executed the request.
+    /// </exception>
     public delegate ValueTask<PeerReply> ParkedFetch(
         ulong ticket, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 
     public bool IsOver => Volatile.Read(ref _end) is not null;
 
-    /// <summary>The version that both sides speak; 0 before the member has answered the hello.</summary>
+    /// <summary>The negotiated protocol version, or zero until the member's hello has arrived.</summary>
     public int Version => _version;
 
-    /// <summary>Whether a caller waits for the member.</summary>
+    /// <summary>Whether any request is waiting for a reply.</summary>
     public bool IsAwaited => !_calls.IsEmpty;
 
     public LaneOutput Output { get; }
 
-    /// <summary>Where to receive the next bytes; never empty.</summary>
+    /// <summary>
+    /// The buffer into which the driver must receive the next bytes from the connection. Never empty.
+    /// </summary>
     public Memory<byte> Free => _input.Free;
 
-    /// <exception cref="PeerException">There is no usable reply, or too many requests wait for this peer.</exception>
+    /// <summary>Sends a request on this connection and waits up to <paramref name="timeout"/> for the reply.</summary>
+    /// <exception cref="PeerException">
+    /// No valid reply arrived, or too many requests are queued for this member.
+    /// </exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
     public ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -94,7 +109,7 @@ internal sealed class LaneClient
         if (Output.Backlog > MaxBacklog || !_calls.TryOpen(request, timeout, out LaneCall? call))
         {
             return Refuse(_end ?? Fault(
-                PeerFailure.Busy, $"{LaneCalls.MaxOpen} requests, or {MaxBacklog >> 20} MB, wait for it"));
+                PeerFailure.Busy, $"{LaneCalls.MaxOpen} requests, or {MaxBacklog >> 20} MB, are already queued"));
         }
 
         call.Leaving = cancellationToken;
@@ -103,24 +118,30 @@ internal sealed class LaneClient
         if (request.Operation is PeerOperation.Give) Output.Add(_observer?.Floors ?? []);
         if (!Output.TryAdd(call.Number, LaneKind.Request, request, RequestCodec.Write))
         {
-            string words = $"the request is longer than the {LaneFrame.MaxLength} bytes of a lane";
+            string words = $"the request is longer than the frame limit of {LaneFrame.MaxLength} bytes";
             _calls.Leave(call, Fault(PeerFailure.TooLarge, words));
             return answer;
         }
 
-        if (isBlocking) Output.Flush();   // its thread may be corked, and is about to wait
+        // The caller is about to block this thread, so send any frames that write coalescing has held back.
+        if (isBlocking) Output.Flush();
         call.Watch();
         return answer;
     }
 
-    /// <summary>Sends gossip. It gets no answer, and is lost if the lane ends before.</summary>
+    /// <summary>
+    /// Sends a gossip message, which has no reply. The message is dropped if the send queue is full or the connection
+    /// closes first.
+    /// </summary>
     public void Tell(ReadOnlyMemory<byte> message)
     {
         if (Output.Backlog > MaxBacklog) return;
         Output.TryAdd(0, LaneKind.Gossip, message, static (bytes, writer) => writer.Write(bytes.Span));
     }
 
-    /// <summary>Begins the lane on a new connection, which ends with it.</summary>
+    /// <summary>
+    /// Takes ownership of a connected stream, sends the hello message and starts the keep-alive timer.
+    /// </summary>
     public void Open(Stream stream)
     {
         Volatile.Write(ref _stream, stream);
@@ -130,9 +151,11 @@ internal sealed class LaneClient
         _pulse.Begin();
     }
 
-    /// <summary>Takes bytes that were received into <see cref="Free"/>.</summary>
-    /// <param name="count">Their number; 0 = the member has closed the connection, which ends the lane.</param>
-    /// <param name="answered">Called with each call that can be completed.</param>
+    /// <summary>Processes bytes that the driver has received into <see cref="Free"/>.</summary>
+    /// <param name="count">The number of bytes. Zero means that the member has closed the connection.</param>
+    /// <param name="answered">
+    /// Called for each request whose reply has arrived. The callback is responsible for completing the request.
+    /// </param>
     public void Receive(int count, Action<LaneCall> answered)
     {
         if (count == 0)
@@ -152,13 +175,17 @@ internal sealed class LaneClient
             else if (_calls.Take(frame.Call) is { } call && Settle(call, frame, message)) answered(call);
         }
 
-        if (read is LaneRead.Invalid) End(PeerFailure.Broken, "it sent a frame that is longer than any of a lane");
+        if (read is LaneRead.Invalid) End(PeerFailure.Broken, "it sent a frame that exceeds the maximum size");
     }
 
-    /// <summary>Closes the lane and fails every open call, as unreachable unless the exception says more.</summary>
+    /// <summary>
+    /// Closes the connection because of a transport error, and fails all pending requests as unreachable.
+    /// </summary>
     public void End(Exception fault) => End(PeerFailure.Unreachable, PeerFailureText.Describe(fault), fault);
 
-    /// <summary>Closes the lane and fails every open call.</summary>
+    /// <summary>
+    /// Closes the connection and fails all pending requests with the given failure. Later calls have no effect.
+    /// </summary>
     public void End(PeerFailure failure, string reason, Exception? inner = null)
     {
         PeerException end = PeerFailureText.Make(failure, _member, reason, inner, wasNeverSent: Version == 0);
@@ -188,11 +215,14 @@ internal sealed class LaneClient
         }
     }
 
-    /// <summary>Reads the member's hello, and sends the requests that waited for it.</summary>
+    /// <summary>
+    /// Reads the member's hello, negotiates the protocol version and starts sending the queued requests. Returns false
+    /// if the hello is incomplete or the handshake failed.
+    /// </summary>
     private bool TryBegin()
     {
         LaneRead read = _input.ReadHello(out LaneHello? hello);
-        if (read is LaneRead.Invalid) End(PeerFailure.Broken, "it does not speak the protocol of members");
+        if (read is LaneRead.Invalid) End(PeerFailure.Broken, "it does not speak the peer protocol");
         if (read is not LaneRead.Complete) return false;
 
         PeerHello peer = hello!.Peer;
@@ -202,7 +232,7 @@ internal sealed class LaneClient
         }
         else if (LaneHello.CommonVersion(_self, peer) is not { } version)
         {
-            End(PeerFailure.Broken, $"it speaks the versions {peer.Oldest} to {peer.Newest} of the protocol");
+            End(PeerFailure.Broken, $"it supports only versions {peer.Oldest} to {peer.Newest} of the protocol");
         }
         else
         {
@@ -218,10 +248,13 @@ internal sealed class LaneClient
     {
         WireFault fault = FloorsCodec.Read(message, out PeerFloors? floors);
         if (fault is WireFault.None) _observer?.Cleared(floors!);
-        else End(PeerFailure.Broken, $"what it has cleared cannot be read: {WireFaultText.Describe(fault)}");
+        else End(PeerFailure.Broken, $"its invalidation watermarks cannot be read: {WireFaultText.Describe(fault)}");
     }
 
-    /// <returns>False: the reply has to be fetched first.</returns>
+    /// <summary>
+    /// Decodes a reply, rejection or deferred-reply frame and stores the outcome in <paramref name="call"/>.
+    /// </summary>
+    /// <returns>True if the request can be completed now; false if its deferred reply is being fetched.</returns>
     private bool Settle(LaneCall call, LaneFrame frame, ReadOnlyMemory<byte> message)
     {
         switch (frame.Kind)
@@ -238,29 +271,34 @@ internal sealed class LaneClient
                 _ = FetchAsync(call, BinaryPrimitives.ReadUInt64LittleEndian(message.Span));
                 return false;
             case LaneKind.Reply:
-                string words = $"its reply is longer than the {_options.MaxMessageBytes} bytes that this node takes";
+                string words = $"its reply is longer than this node's limit of {_options.MaxMessageBytes} bytes";
                 call.Settle(null, Fault(PeerFailure.Broken, words, wasOfReply: true));
                 return true;
             default:
-                call.Settle(null, Fault(PeerFailure.Broken, $"it answered with a frame of kind {(byte)frame.Kind}"));
+                call.Settle(null, Fault(PeerFailure.Broken, $"it replied with a frame of type {(byte)frame.Kind}"));
                 return true;
         }
     }
 
     private void SettleReply(LaneCall call, ReadOnlyMemory<byte> message)
     {
-        // The results keep slices of the message, and the input's buffer is used again.
+        // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
         WireFault fault = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
         int items = call.Request!.Items.Length;
-        PeerException? end = fault is not WireFault.None
-            ? Fault(PeerFailure.Broken, $"its answer cannot be read: {WireFaultText.Describe(fault)}")
-            : reply!.Results.Length != items
-                ? PeerFailureText.WrongCount(_member, reply.Results.Length, items)
-                : null;
+        PeerException? end = null;
+        if (fault is not WireFault.None)
+        {
+            end = Fault(PeerFailure.Broken, $"its reply cannot be read: {WireFaultText.Describe(fault)}");
+        }
+        else if (reply!.Results.Length != items)
+        {
+            end = PeerFailureText.WrongCount(_member, reply.Results.Length, items);
+        }
+
         call.Settle(reply, end);
     }
 
-    /// <summary>Fetches a parked reply; its caller's time and token go on.</summary>
+    /// <summary>Fetches a deferred reply within the request's remaining time, and then completes the request.</summary>
     private async Task FetchAsync(LaneCall call, ulong ticket)
     {
         try

@@ -1,10 +1,13 @@
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Holds back the frames that one thread adds, to any lane, so that they leave in one write for each.
+/// <summary>
+/// Delays the frames that one thread writes to any peer connection, so that each connection sends them in a single
+/// socket write.
 /// </summary>
 /// <remarks>
-/// A thread that has read many frames causes many: replies, revocations, and the next requests of callers, most of
-/// which are for other members. Frames of other threads leave at once, and take those that wait along.
+/// A thread that has read many frames produces many more: replies, invalidations, and its callers' next requests, which
+/// are mostly for other members. Frames from other threads are still sent immediately, together with any delayed frames
+/// on the same connection.
 /// </remarks>
 internal sealed class LaneCork
 {
@@ -15,7 +18,10 @@ internal sealed class LaneCork
     private readonly Queue<LaneOutput> _held = [];
     private bool _isHolding;
 
-    /// <summary>Whether this thread is corked; then its cork will flush the output.</summary>
+    /// <summary>
+    /// If the current thread is coalescing writes, registers <paramref name="output"/> to be flushed later and returns
+    /// true. Otherwise returns false, and the caller must send immediately.
+    /// </summary>
     public static bool TryHold(LaneOutput output)
     {
         if (_ofThread is not { } cork) return false;
@@ -26,14 +32,19 @@ internal sealed class LaneCork
         }
     }
 
-    /// <summary>Corks the calling thread.</summary>
+    /// <summary>
+    /// Starts coalescing the frames that the current thread writes, until <see cref="Release"/> is called.
+    /// </summary>
     public void Hold()
     {
         _ofThread = this;
         lock (_lock) _isHolding = true;
     }
 
-    /// <summary>Sends what was held back. Another thread calls it if the corked one is blocked.</summary>
+    /// <summary>
+    /// Stops coalescing and sends the delayed frames. Another thread may call this method if the coalescing thread is
+    /// blocked.
+    /// </summary>
     public void Release()
     {
         while (Next() is { } output) output.Flush();

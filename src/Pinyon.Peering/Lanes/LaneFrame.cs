@@ -3,29 +3,34 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>The header of every message on a lane.</summary>
-/// <param name="Length">Length of the message that follows, in bytes.</param>
-/// <param name="Call">Matches an answer to its request; chosen by the client.</param>
-/// <param name="Kind">What the message is.</param>
+/// <summary>The header that precedes every message on a peer connection.</summary>
+/// <param name="Length">The length of the message that follows, in bytes.</param>
+/// <param name="Call">The request ID, which the client chooses and the server repeats in its reply.</param>
+/// <param name="Kind">The frame's type.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct LaneFrame(uint Length, uint Call, LaneKind Kind)
 {
-    //   0        4        8      9
-    //   | length | call   | kind | message …          numbers are little endian
+    // Wire format, with little-endian numbers:
     //
-    // Both sides begin with a hello (LaneHello). Answers come in any order.
+    //   0        4            8      9
+    //   | length | request ID | type | message …
+    //
+    // Before any frame, both sides send a LaneHello. Replies may arrive in any order.
 
     public const int HeaderLength = 9;
 
-    /// <summary>A frame has no more bytes; requests that may travel by lane are well below it.</summary>
+    /// <summary>
+    /// The maximum size of a frame in bytes, including its header. Requests that are routed to a peer connection are
+    /// much smaller.
+    /// </summary>
     public const int MaxSize = 1 << 20;
 
-    /// <summary>The longest message.</summary>
+    /// <summary>The maximum length in bytes of the message in a frame, excluding the header.</summary>
     public const int MaxLength = MaxSize - HeaderLength;
 
     /// <summary>
-    /// The longest reply: a value of 64 KB and what belongs to it. A longer one would delay those behind it, so it is
-    /// parked.
+    /// The maximum length in bytes of a reply on a peer connection: a 64 KB value plus metadata. A larger reply would
+    /// delay the replies behind it, so it is deferred and fetched over the bulk connection.
     /// </summary>
     public const int LongestReply = 65 << 10;
 

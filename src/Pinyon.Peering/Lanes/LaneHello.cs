@@ -4,35 +4,42 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>What each side of a lane sends first.</summary>
-/// <param name="Peer">The member, and the protocol versions that it speaks.</param>
-/// <param name="Refusal">From the server: why it closes the lane, as a sentence; empty = it does not.</param>
+/// <summary>The handshake message that each side sends first on a peer connection.</summary>
+/// <param name="Peer">The sender's identity and supported protocol versions.</param>
+/// <param name="Refusal">
+/// The reason why the server rejects the connection, or empty if it accepts. Always empty from the client.
+/// </param>
 internal sealed record LaneHello(PeerHello Peer, string Refusal = "")
 {
-    //   0                12       14       16       18         26      34
-    //   | "pinyon lane " | oldest | newest | length | instance | clock | name | refusal | of newer versions …
+    // Wire format:
     //
-    // Numbers are little endian; length counts what follows it; a text is its length in bytes (16 bits) and UTF-8. What
-    // a reader does not know is skipped, and what is missing is 0 or empty. So this one message can be read by members
-    // that have no version in common, and each of them can say so.
+    //   0         12            14            16       18       26      34
+    //   | preface | min version | max version | length | run ID | clock | name | rejection | newer fields …
+    //
+    // Numbers are little-endian, and length counts the bytes after the length field. A string is its length in bytes
+    // (u16) followed by UTF-8. A reader skips unknown fields and treats missing fields as zero or empty. Members with
+    // no protocol version in common can therefore still read this message and report the mismatch.
 
     private const int FixedLength = 18;
     private const int MaxTextLength = 1024;
 
-    /// <summary>Differs from HTTP/2's preface in the first byte, so that one port can serve both.</summary>
+    /// <summary>
+    /// The magic bytes that start a peer connection. The first byte differs from that of the HTTP/2 preface, so that
+    /// one port can serve both protocols.
+    /// </summary>
     public static ReadOnlySpan<byte> Preface => "pinyon lane "u8;
 
-    /// <summary>The highest version that both members speak; null = there is none.</summary>
+    /// <summary>Returns the highest protocol version that both members support, or null if there is none.</summary>
     public static int? CommonVersion(PeerHello one, PeerHello other)
     {
         int version = Math.Min(one.Newest, other.Newest);
         return version >= Math.Max(one.Oldest, other.Oldest) ? version : null;
     }
 
-    /// <summary>Reads a hello if it is complete.</summary>
-    /// <param name="bytes">What was received so far.</param>
-    /// <param name="hello">What it says; only if it is complete.</param>
-    /// <param name="length">Its length in bytes.</param>
+    /// <summary>Parses a hello message from the start of <paramref name="bytes"/>.</summary>
+    /// <param name="bytes">The bytes received so far.</param>
+    /// <param name="hello">The message, or null if it is incomplete or invalid.</param>
+    /// <param name="length">The message's length in bytes, if it is complete.</param>
     public static LaneRead Read(ReadOnlySpan<byte> bytes, out LaneHello? hello, out int length)
     {
         hello = null;
@@ -101,7 +108,10 @@ internal sealed record LaneHello(PeerHello Peer, string Refusal = "")
         return text;
     }
 
-    /// <summary>A field that is not there, and so none behind it.</summary>
+    /// <summary>
+    /// Handles a missing field: discards the remaining bytes, so that all later fields are missing too, and returns the
+    /// default value.
+    /// </summary>
     private static T? Nothing<T>(ref ReadOnlySpan<byte> rest)
     {
         rest = default;

@@ -2,11 +2,14 @@ using System.Buffers;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Splits received bytes into frames. A message is valid until more bytes come.</summary>
+/// <summary>
+/// Buffers the bytes received on a peer connection and splits them into frames. A returned message is valid only until
+/// more bytes are received.
+/// </summary>
 internal sealed class LaneInput
 {
-    // 16 KB serve most lanes, 64 KB most values, and the largest size every frame. Arrays of that size are used again:
-    // the collector goes through all of its heap after every few of them.
+    // The buffer has three sizes: 16 KB is enough for most connections, 64 KB for most values, and 1 MB for any frame.
+    // The 1 MB buffers are pooled, because allocating a few of them triggers a full garbage collection.
 
     private const int FirstSize = 16 << 10;
     private const int MiddleSize = 64 << 10;
@@ -17,7 +20,10 @@ internal sealed class LaneInput
     private int _start;
     private int _end;
 
-    /// <summary>Where to receive the next bytes; never empty.</summary>
+    /// <summary>
+    /// Returns the buffer space into which the next bytes must be received, which is never empty. Compacts or resizes
+    /// the buffer first, which invalidates previously returned messages.
+    /// </summary>
     public Memory<byte> Free
     {
         get
@@ -38,13 +44,13 @@ internal sealed class LaneInput
         }
     }
 
-    /// <summary>Bytes of memory that it takes.</summary>
+    /// <summary>The current size of the receive buffer, in bytes.</summary>
     public int Size => _bytes.Length;
 
-    /// <summary>Counts <paramref name="count"/> bytes as received.</summary>
+    /// <summary>Records that <paramref name="count"/> bytes have been received into <see cref="Free"/>.</summary>
     public void Advance(int count) => _end += count;
 
-    /// <summary>Takes the hello of the other side, which comes before all frames.</summary>
+    /// <summary>Reads the other side's hello message, which precedes all frames.</summary>
     public LaneRead ReadHello(out LaneHello? hello)
     {
         LaneRead read = LaneHello.Read(_bytes.AsSpan(_start, _end - _start), out hello, out int length);
@@ -52,7 +58,10 @@ internal sealed class LaneInput
         return read;
     }
 
-    /// <summary>Takes the next frame. Invalid: it says that it is longer than any that a member sends.</summary>
+    /// <summary>
+    /// Reads the next frame if it has been received completely. Returns <see cref="LaneRead.Invalid"/> if its length
+    /// exceeds the maximum frame size.
+    /// </summary>
     public LaneRead Read(out LaneFrame frame, out ReadOnlyMemory<byte> message)
     {
         message = default;
@@ -66,7 +75,7 @@ internal sealed class LaneInput
         return LaneRead.Complete;
     }
 
-    /// <summary>Gives its memory back. Nothing may be received after that, or read any more.</summary>
+    /// <summary>Releases the receive buffer. The reader must not be used afterwards.</summary>
     public void Release() => Replace([]);
 
     private void Replace(byte[] next)

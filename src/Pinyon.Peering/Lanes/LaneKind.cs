@@ -1,33 +1,43 @@
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>What a frame is. The highest bit marks those that answer; the others come from the client,
-/// and floors from both sides.</summary>
+/// <summary>
+/// The type of a frame on a peer connection. Types with the highest bit set are the server's responses. The others are
+/// sent by the client, except that both sides send <see cref="Floors"/>.
+/// </summary>
 internal enum LaneKind : byte
 {
-    /// <summary>Answered at once, before any request that waits.</summary>
+    /// <summary>A keep-alive ping, which the server answers immediately, ahead of any waiting requests.</summary>
     Ping = 1,
 
-    /// <summary>A request of any operation.</summary>
+    /// <summary>An encoded <see cref="Peers.PeerRequest"/>.</summary>
     Request = 2,
 
-    /// <summary>The caller of that number has left and needs no answer.</summary>
+    /// <summary>Tells the server that the caller has cancelled the request with this ID and needs no reply.</summary>
     Cancel = 3,
 
-    /// <summary>From both sides, behind the hello: what was cleared of a group. There is no answer.</summary>
+    /// <summary>
+    /// The invalidation watermarks of one group. Both sides send these frames after the hello, and there is no
+    /// response.
+    /// </summary>
     Floors = 4,
 
-    /// <summary>A message of the members' gossip, which gets no answer; its call is 0.</summary>
+    /// <summary>A membership gossip message. Its request ID is zero, and there is no response.</summary>
     Gossip = 5,
 
-    /// <summary>Answers a ping.</summary>
+    /// <summary>The response to a <see cref="Ping"/>.</summary>
     Pong = 0x81,
 
-    /// <summary>Answers a request.</summary>
+    /// <summary>An encoded <see cref="Peers.PeerReply"/>, in response to a <see cref="Request"/>.</summary>
     Reply = 0x82,
 
-    /// <summary>There is no reply: a <see cref="LaneRefusal"/> and a sentence for people.</summary>
+    /// <summary>
+    /// An error response to a request: a one-byte <see cref="LaneRefusal"/> followed by a message in UTF-8.
+    /// </summary>
     Refusal = 0x83,
 
-    /// <summary>The reply is too long for a lane and waits to be fetched: its ticket and length.</summary>
+    /// <summary>
+    /// Tells the client that the reply is too large for this connection and must be fetched over the bulk connection.
+    /// Contains the reply's ID and length.
+    /// </summary>
     Parked = 0x84,
 }

@@ -3,11 +3,12 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Lanes;
 
+/// <summary>Log messages of the server side of peer connections.</summary>
 internal static partial class LaneLog
 {
-    [LoggerMessage(1, LogLevel.Warning, "A lane was ended: {Reason}")]
+    [LoggerMessage(1, LogLevel.Warning, "Closed a peer connection: {Reason}")]
     public static partial void Refused(ILogger logger, string reason);
 
-    [LoggerMessage(4, LogLevel.Error, "A member's request ({Operation}) failed at this node.")]
+    [LoggerMessage(4, LogLevel.Error, "This node failed to handle a {Operation} request from another member.")]
     public static partial void HandlerFailed(ILogger logger, PeerOperation operation, Exception fault);
 }

@@ -1,23 +1,23 @@
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Limits and clock of the lanes of one node to others.</summary>
+/// <summary>The timeouts, limits and credentials of a node's outgoing peer connections.</summary>
 internal sealed record LaneOptions
 {
-    /// <summary>The longest time for opening a connection.</summary>
+    /// <summary>The timeout for establishing a connection.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The time limit for the answer to a ping. A lane with open calls is pinged after half of it in silence, so a
-    /// member that does not answer is found out after one and a half times this (R6).
+    /// How long to wait for the response to a keep-alive ping. A connection with pending requests is pinged after being
+    /// idle for half this time, so an unresponsive member is detected after 1.5 times this value.
     /// </summary>
     public TimeSpan KeepAlive { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The longest reply that is accepted, in bytes.</summary>
+    /// <summary>The maximum size of an accepted reply, in bytes.</summary>
     public int MaxMessageBytes { get; init; } = int.MaxValue;
 
-    /// <summary>Proves who this member is, and checks the others; null = neither.</summary>
+    /// <summary>The credentials for mutual TLS, or null for unauthenticated, unencrypted connections.</summary>
     public PeerIdentity? Identity { get; init; }
 
-    /// <summary>The clock of deadlines and silence.</summary>
+    /// <summary>The clock for request deadlines and keep-alive timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

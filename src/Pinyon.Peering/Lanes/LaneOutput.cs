@@ -4,24 +4,38 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Sends the frames of many threads in few writes, without delaying any frame to fill a batch.</summary>
+/// <summary>
+/// Writes frames from many threads to one peer connection, batching them into few socket writes without ever waiting
+/// for a batch to fill.
+/// </summary>
 /// <remarks>
-/// A thread that finds the output idle sends its frame at once; frames that arrive during a write leave with the next
-/// one. A thread that is about to add several frames uses a <see cref="LaneCork"/>.
+/// A thread that finds the writer idle sends its frame immediately. Frames that are added during a write are sent
+/// together in the next write. A thread that is about to add several frames can batch them with a
+/// <see cref="LaneCork"/>.
 /// </remarks>
 /// <param name="onFault">
-/// Called once, when sending has failed; with a <see cref="TimeoutException"/> if the other side does not read.
+/// Called once if a write fails. The exception is a <see cref="TimeoutException"/> if the other side has stopped
+/// reading.
 /// </param>
-/// <param name="time">The clock for that.</param>
+/// <param name="time">The clock for the write timeout.</param>
 internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
 {
-    /// <summary>How long the other side may take to read <see cref="Piece"/>.</summary>
+    /// <summary>
+    /// The timeout for one socket write of up to <see cref="Piece"/> bytes. It expires when the other side stops
+    /// reading.
+    /// </summary>
     public static readonly TimeSpan PieceTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>What is written at once at most, so that progress shows.</summary>
+    /// <summary>
+    /// The maximum number of bytes in one socket write, so that the write timeout measures progress rather than total
+    /// size.
+    /// </summary>
     private const int Piece = 64 << 10;
 
-    /// <summary>A corked thread sends after this many frames; one write costs as much as ten frames.</summary>
+    /// <summary>
+    /// The number of coalesced frames at which the writer sends without waiting for a flush. One socket write costs
+    /// about as much as processing ten frames.
+    /// </summary>
     private const int CorkedFrames = 12;
 
     private readonly Lock _lock = new();
@@ -31,19 +45,22 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
     private int _gatheredBy;
     private int _corked;
 
-    // Until Open it counts as sending, so that frames queue up.
+    // Starts as true, so that frames are only queued until the connection is opened.
     private bool _isSending = true;
 
-    /// <summary>Bytes waiting behind the current write.</summary>
+    /// <summary>The number of bytes that are queued behind the write in progress.</summary>
     public int Backlog => Volatile.Read(ref _waiting).Length;
 
-    /// <summary>Bytes of frames in memory, the current write included.</summary>
+    /// <summary>The total size in bytes of the buffered frames, including the write in progress.</summary>
     public long Size => (long)Backlog + Volatile.Read(ref _leaving).Length;
 
-    /// <summary>Sends what comes first, then the frames added so far, and from now on new frames.</summary>
+    /// <summary>
+    /// Starts sending on <paramref name="stream"/>: first the hello and the watermarks, then the frames that are
+    /// already queued.
+    /// </summary>
     /// <param name="stream">The connection.</param>
-    /// <param name="hello">The hello of this side, unless it was sent already.</param>
-    /// <param name="floors">What was cleared here.</param>
+    /// <param name="hello">This side's encoded hello message, or empty if it has already been sent.</param>
+    /// <param name="floors">This node's invalidation watermarks.</param>
     public void Open(Stream stream, ReadOnlySpan<byte> hello, IEnumerable<PeerFloors> floors)
     {
         _stream = stream;
@@ -57,13 +74,16 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         _ = SendAsync(first);
     }
 
-    /// <summary>Adds what was cleared here, before what is added next.</summary>
+    /// <summary>
+    /// Queues one frame for each group's invalidation watermarks, so that the other side receives them before any later
+    /// frame.
+    /// </summary>
     public void Add(IEnumerable<PeerFloors> floors)
     {
         foreach (PeerFloors group in floors) TryAdd(0, LaneKind.Floors, group, FloorsCodec.Write);
     }
 
-    /// <summary>Adds a frame without a message.</summary>
+    /// <summary>Queues a frame that has only a header, such as a ping.</summary>
     public void Add(uint call, LaneKind kind) => TryAdd(call, kind, 0, static (_, _) => { });
 
     /// <inheritdoc cref="LaneBuffer.TryAdd"/>
@@ -93,7 +113,9 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         return true;
     }
 
-    /// <summary>Sends the frames that were held back.</summary>
+    /// <summary>
+    /// Starts sending the frames that write coalescing has delayed, unless a write is already in progress.
+    /// </summary>
     public void Flush()
     {
         lock (_lock)
@@ -110,8 +132,12 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         _ = SendAsync(Next());
     }
 
-    /// <summary>Holds back the frames of this thread until it comes to a task that is queued for it here.</summary>
-    /// <param name="threads">Those to which this thread belongs. Another of them takes the task if this one is blocked.
+    /// <summary>
+    /// Coalesces the frames that the current thread adds into one socket write, by queuing the flush on
+    /// <paramref name="threads"/>.
+    /// </summary>
+    /// <param name="threads">
+    /// The current thread's scheduler. If this thread blocks, another of the scheduler's threads flushes.
     /// </param>
     public void CorkUntilNext(TaskScheduler threads)
     {
@@ -121,12 +147,13 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
             _gatheredBy = Environment.CurrentManagedThreadId;
         }
 
-        // The scheduler is hidden: sending must not wait for it.
+        // HideScheduler prevents the continuations of the socket write from being queued on that scheduler too.
         new Task(static output => ((LaneOutput)output!).Flush(), this, TaskCreationOptions.HideScheduler)
             .Start(threads);
     }
 
-    // The other side can start on these frames while this thread adds more.
+    // Returns whether the frame that was just added should be delayed for write coalescing. The number of delayed
+    // frames is limited, so that the other side can start processing while this thread adds more.
     private bool IsCorkedLocked() =>
         ++_corked < CorkedFrames && (LaneCork.TryHold(this) || Environment.CurrentManagedThreadId == _gatheredBy);
 
@@ -147,12 +174,16 @@ internal sealed class LaneOutput(Action<Exception> onFault, TimeProvider time)
         }
         catch (Exception fault)
         {
-            // It stays "sending": later frames are dropped, and their calls fail when the lane ends.
+            // The writer stays in the sending state, so later frames are never sent. Their requests fail when the
+            // connection closes.
             onFault(fault);
         }
     }
 
-    /// <summary>Writes the first piece of some bytes. Only one that is not taken at once needs a clock.</summary>
+    /// <summary>
+    /// Writes up to <see cref="Piece"/> bytes from the start of <paramref name="bytes"/>. Starts a timeout only if the
+    /// write does not complete synchronously.
+    /// </summary>
     private ValueTask WritePieceAsync(ReadOnlyMemory<byte> bytes)
     {
         ValueTask write = _stream!.WriteAsync(bytes[..Math.Min(bytes.Length, Piece)]);

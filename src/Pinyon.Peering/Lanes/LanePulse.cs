@@ -2,10 +2,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Finds out that a member is gone whose connection does not say so (R6).</summary>
+/// <summary>Detects an unresponsive member whose TCP connection is still open, by sending keep-alive pings.</summary>
 /// <remarks>
-/// When calls are open and nothing has arrived for half of the keep-alive time, the lane is pinged. When nothing
-/// arrives for all of it then, the lane has failed.
+/// If requests are pending and nothing has been received for half of <see cref="LaneOptions.KeepAlive"/>, a ping is
+/// sent. If nothing is then received within the full timeout, the connection is closed.
 /// </remarks>
 internal sealed class LanePulse(LaneClient lane, LaneOptions options)
 {
@@ -23,7 +23,7 @@ internal sealed class LanePulse(LaneClient lane, LaneOptions options)
     private int _awaited;
     private volatile bool _isOver;
 
-    /// <summary>Begins to listen; an infinite keep-alive time never ends.</summary>
+    /// <summary>Starts the keep-alive timer. Does nothing if the keep-alive timeout is infinite.</summary>
     public void Begin()
     {
         if (_answerTime == Timeout.InfiniteTimeSpan) return;
@@ -34,7 +34,7 @@ internal sealed class LanePulse(LaneClient lane, LaneOptions options)
         if (_isOver) _timer.Dispose();
     }
 
-    /// <summary>Something has arrived.</summary>
+    /// <summary>Records that data has been received from the member, which resets the keep-alive timeout.</summary>
     public void Heard()
     {
         Volatile.Write(ref _heard, _time.GetTimestamp());
@@ -56,17 +56,24 @@ internal sealed class LanePulse(LaneClient lane, LaneOptions options)
 
     private void Check()
     {
-        // A timer that fires much too late shows that this process stood still. Then the answer may be here, unread.
+        // A timer that fires much too late means that this process was paused. The response may then have arrived
+        // without being read yet, so the member is not blamed.
         bool stoodStill = _time.GetElapsedTime(_set) - _wait > _answerTime / 2;
         int awaited = Volatile.Read(ref _awaited);
         TimeSpan silence = _time.GetElapsedTime(Volatile.Read(ref _heard));
         if (awaited == Nothing && silence < _silence)
         {
-            CheckAfter(_silence - silence + TimeSpan.FromMilliseconds(1));   // timers may round down
+            // Add a millisecond, because timers may round down.
+            CheckAfter(_silence - silence + TimeSpan.FromMilliseconds(1));
             return;
         }
 
-        int next = !lane.IsAwaited ? Nothing : lane.Version == 0 ? Hello : Pong;
+        int next = Nothing;
+        if (lane.IsAwaited)
+        {
+            next = lane.Version == 0 ? Hello : Pong;
+        }
+
         if (next != Nothing && next == awaited && !stoodStill)
         {
             string words = next == Hello ? "the hello" : "a ping";

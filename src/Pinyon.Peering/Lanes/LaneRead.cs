@@ -1,14 +1,14 @@
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>What the bytes received so far begin with.</summary>
+/// <summary>The result of trying to parse a frame or a hello message from the bytes received so far.</summary>
 internal enum LaneRead
 {
-    /// <summary>A part of what was asked for, or nothing yet.</summary>
+    /// <summary>The message is incomplete; more bytes must be received.</summary>
     More,
 
-    /// <summary>All of it.</summary>
+    /// <summary>A complete message was parsed.</summary>
     Complete,
 
-    /// <summary>Something else: this is no lane.</summary>
+    /// <summary>The bytes violate the peer protocol.</summary>
     Invalid,
 }

@@ -1,20 +1,26 @@
 namespace Pinyon.Peering.Lanes;
 
-/// <summary>Why a request has no reply; the first byte of a refusal.</summary>
+/// <summary>
+/// The error code that a server sends instead of a reply, as the first byte of a <see cref="LaneKind.Refusal"/> frame.
+/// </summary>
 internal enum LaneRefusal : byte
 {
-    /// <summary>A frame, operation or option that the server does not know. Nothing was changed.</summary>
+    /// <summary>The server does not support the frame type, operation or option. Nothing was changed.</summary>
     Unsupported = 1,
 
-    /// <summary>The request cannot be read. Nothing was changed.</summary>
+    /// <summary>The request could not be decoded or failed validation. Nothing was changed.</summary>
     Invalid = 2,
 
-    /// <summary>Too many requests wait already. Nothing was changed.</summary>
+    /// <summary>Too many requests are already waiting at the server. Nothing was changed.</summary>
     Busy = 3,
 
-    /// <summary>The request was carried out, but there is no room for its reply.</summary>
+    /// <summary>
+    /// The request was executed, but its reply was dropped because the server cannot store more deferred replies.
+    /// </summary>
     ReplyLost = 4,
 
-    /// <summary>The server failed; its log says why. The request may have been carried out.</summary>
+    /// <summary>
+    /// The server's handler threw an exception, which the server has logged. The request may have been executed.
+    /// </summary>
     Failed = 5,
 }

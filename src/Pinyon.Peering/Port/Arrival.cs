@@ -7,15 +7,22 @@ using Pinyon.Peering.Lanes.Sockets;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>A connection that has not shown yet what it is. It takes memory, but no thread waits for it.</summary>
-/// <remarks>Only the thread of <see cref="PeerDoor"/> uses it.</remarks>
+/// <summary>
+/// An accepted connection whose handshake has not finished, so that its protocol is still unknown. It uses memory but
+/// no thread.
+/// </summary>
+/// <remarks>Not thread-safe. Only the thread of <see cref="PeerDoor"/> uses it.</remarks>
 internal sealed class Arrival : IDisposable
 {
-    // With an identity:     TLS handshake ─► ALPN says which
-    // without:              first byte 'P' ─► HTTP/2, with the socket as it is
-    //                       first byte 'p' ─► a lane, as soon as its hello is complete
+    // How the protocol is detected:
+    //   with TLS:      ALPN selects it during the handshake
+    //   without TLS:   first byte 'P' ─► HTTP/2; the socket is passed on unread
+    //                  first byte 'p' ─► peer connection, as soon as its hello is complete
 
-    /// <summary>More than a hello needs; one that is longer counts as complete.</summary>
+    /// <summary>
+    /// The size in bytes of the buffer for the hello message, which is more than a valid hello needs. If the buffer
+    /// fills, the connection is passed on as though its hello were complete.
+    /// </summary>
     private const int MaxHello = 4 << 10;
 
     private readonly PeerIdentity? _identity;
@@ -24,9 +31,12 @@ internal sealed class Arrival : IDisposable
     private byte[] _hello = [];
     private int _length;
 
-    /// <param name="socket">Connected.</param>
-    /// <param name="identity">Checks who it is; null = no check.</param>
-    /// <param name="since">When it came.</param>
+    /// <summary>Wraps a newly accepted socket.</summary>
+    /// <param name="socket">The connected socket.</param>
+    /// <param name="identity">
+    /// The credentials for authenticating the client with TLS, or null for no authentication.
+    /// </param>
+    /// <param name="since">The timestamp at which the connection was accepted.</param>
     public Arrival(Socket socket, PeerIdentity? identity, long since)
     {
         Socket = socket;
@@ -42,24 +52,31 @@ internal sealed class Arrival : IDisposable
 
     public long Since { get; }
 
-    /// <summary>The connection without TLS, once it is known what it is.</summary>
+    /// <summary>
+    /// The connection's plaintext stream, which decrypts TLS if it is in use. Valid once the protocol has been
+    /// detected.
+    /// </summary>
     public Stream Stream => _handshake?.Result ?? (Stream)_stream;
 
-    /// <summary>What was read from <see cref="Stream"/> already.</summary>
+    /// <summary>The bytes that have already been read from <see cref="Stream"/> to detect the protocol.</summary>
     public ReadOnlyMemory<byte> Begin => _hello.AsMemory(0, _length);
 
-    /// <summary>Whether Kestrel can have the socket itself.</summary>
+    /// <summary>
+    /// Whether the connection does not use TLS, so that its socket can be passed directly to Kestrel.
+    /// </summary>
     public bool IsPlain => _identity is null;
 
-    /// <summary>Takes what has arrived.</summary>
-    /// <exception cref="Exception">It is no member's.</exception>
+    /// <summary>
+    /// Advances the handshake with the bytes that have arrived, and returns the protocol if it is now known.
+    /// </summary>
+    /// <exception cref="Exception">The client failed to authenticate as a member, or the connection failed.</exception>
     public ArrivalKind Read() => _identity is null ? ReadPlain() : ReadEncrypted(_identity);
 
-    /// <summary>Closes the connection.</summary>
+    /// <summary>Closes the connection and aborts its handshake.</summary>
     public void Dispose()
     {
         _stream.Dispose();
-        _stream.Signal();   // ends the handshake
+        _stream.Signal(); // Wake a pending TLS read, so that the handshake fails.
     }
 
     private ArrivalKind ReadPlain()
@@ -74,9 +91,10 @@ internal sealed class Arrival : IDisposable
 
         int count = _stream.Read(_hello.AsSpan(_length));
         _length += count;
-        return count == 0 ? ArrivalKind.Closed
-            : _length < MaxHello && LaneHello.Read(Begin.Span, out _, out _) is LaneRead.More ? ArrivalKind.Unknown
-            : ArrivalKind.Lane;
+        if (count == 0) return ArrivalKind.Closed;
+
+        bool isIncomplete = _length < MaxHello && LaneHello.Read(Begin.Span, out _, out _) is LaneRead.More;
+        return isIncomplete ? ArrivalKind.Unknown : ArrivalKind.Lane;
     }
 
     private ArrivalKind ReadEncrypted(PeerIdentity identity)
@@ -86,7 +104,9 @@ internal sealed class Arrival : IDisposable
             Span<byte> first = stackalloc byte[1];
             if (Socket.Receive(first, SocketFlags.Peek) > 0 && first[0] == LaneHello.Preface[0])
             {
-                throw new IOException("It has no secret and no certificate. If it is a member, give it the cluster's.");
+                throw new IOException(
+                    "The client has no secret and no certificate. If it is a member, configure the cluster's secret "
+                    + "file or a certificate on it.");
             }
 
             _handshake = ShakeHandsAsync(identity);

@@ -1,17 +1,17 @@
 namespace Pinyon.Peering.Port;
 
-/// <summary>What a new connection has turned out to be.</summary>
+/// <summary>The result of detecting the protocol of a new connection to the peer port.</summary>
 internal enum ArrivalKind
 {
-    /// <summary>More has to arrive first.</summary>
+    /// <summary>The protocol is not known yet; more bytes must arrive.</summary>
     Unknown,
 
-    /// <summary>A lane.</summary>
+    /// <summary>A framed peer connection, for small requests.</summary>
     Lane,
 
-    /// <summary>HTTP/2, for what is long.</summary>
+    /// <summary>An HTTP/2 bulk connection, for large messages.</summary>
     Http2,
 
-    /// <summary>The other side has closed it.</summary>
+    /// <summary>The client closed the connection before its protocol was known.</summary>
     Closed,
 }

@@ -2,11 +2,15 @@ using System.Buffers.Binary;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Finds where calls begin and are cancelled in what an HTTP/2 client sends (RFC 9113).</summary>
-/// <param name="cancelled">Gets what is found.</param>
+/// <summary>
+/// Scans the frame headers that an HTTP/2 client sends (RFC 9113), to detect where streams start and which ones are
+/// reset.
+/// </summary>
+/// <param name="cancelled">Notified of each HEADERS, DATA and RST_STREAM frame.</param>
 internal sealed class CallFrames(CancelledCalls cancelled)
 {
-    // preface, 24 bytes | frames: length u24 | type u8 | flags u8 | stream u32 | payload …
+    // The client sends a 24-byte preface, followed by frames in this format:
+    //   length u24 | type u8 | flags u8 | stream ID u32 | payload …
 
     private const int PrefaceLength = 24;
     private const int HeaderLength = 9;
@@ -15,16 +19,18 @@ internal sealed class CallFrames(CancelledCalls cancelled)
     private const byte Reset = 3;
 
     private readonly byte[] _header = new byte[HeaderLength];
-    private int _there;   // of the header
+    private int _there; // The number of bytes of the current frame header that have been received.
     private int _skipped = PrefaceLength;
 
-    /// <summary>Bytes looked at since the connection began.</summary>
+    /// <summary>The total number of bytes scanned since the connection opened.</summary>
     public long Position { get; private set; }
 
-    /// <summary>The positions at which calls begin that the web server has not seen.</summary>
+    /// <summary>
+    /// The byte offsets just after the header of each HEADERS frame whose call has not been passed to Kestrel yet.
+    /// </summary>
     public Queue<long> Begins { get; } = [];
 
-    /// <summary>Looks at the next bytes, which may begin and end anywhere.</summary>
+    /// <summary>Scans the next bytes of the connection, which need not be aligned with frame boundaries.</summary>
     public void Read(ReadOnlySpan<byte> bytes)
     {
         Position += bytes.Length;

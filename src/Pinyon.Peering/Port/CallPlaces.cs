@@ -1,38 +1,46 @@
 namespace Pinyon.Peering.Port;
 
-/// <summary>Bounds the calls that all connections have under way together.</summary>
+/// <summary>
+/// Limits the total number of concurrent gRPC calls across all bulk connections, and shares the limit fairly.
+/// </summary>
 /// <remarks>
-/// When all places are taken, a connection that has its equal part begins no further call until one of its own ends. So
-/// thousands of them with many calls each do not keep a new one from its first.
+/// When the limit is reached, a connection that already has its fair share cannot start another call until one of its
+/// own calls completes. A new connection can therefore always start its first call, even if thousands of other
+/// connections are busy.
 /// </remarks>
-/// <param name="most">The number of places.</param>
+/// <param name="most">The total number of calls at which connections are restricted to their fair share.</param>
 internal sealed class CallPlaces(int most)
 {
-    /// <summary>The most calls of one connection.</summary>
+    /// <summary>The maximum number of concurrent calls on one HTTP/2 connection.</summary>
     public const int MostOfOne = 1_000;
 
     private readonly int _most = most;
     private int _taken;
     private int _connections;
 
-    /// <summary>The places of a connection that begins.</summary>
+    /// <summary>
+    /// Registers a new connection and returns its quota. Dispose the quota when the connection closes.
+    /// </summary>
     public Part Open()
     {
         Interlocked.Increment(ref _connections);
         return new Part(this);
     }
 
-    /// <summary>The places that one connection has.</summary>
+    /// <summary>Counts the concurrent calls of one connection against the shared limit.</summary>
     internal sealed class Part(CallPlaces all) : IDisposable
     {
         private int _taken;
         private TaskCompletionSource? _freed;
 
-        /// <summary>Whether there is a place for another call.</summary>
+        /// <summary>
+        /// Whether this connection may start another call, because either the total is below the limit or the
+        /// connection is below its fair share.
+        /// </summary>
         public bool IsFree => Volatile.Read(ref all._taken) < all._most
             || Volatile.Read(ref _taken) < Math.Max(1, all._most / all._connections);
 
-        /// <summary>Waits for a place. Only one caller may wait.</summary>
+        /// <summary>Waits until this connection may start another call. Only one caller may wait at a time.</summary>
         public async ValueTask WaitAsync()
         {
             while (!IsFree)
@@ -43,14 +51,14 @@ internal sealed class CallPlaces(int most)
             }
         }
 
-        /// <summary>A call has begun.</summary>
+        /// <summary>Records that a call has started on this connection.</summary>
         public void Take()
         {
             Interlocked.Increment(ref _taken);
             Interlocked.Increment(ref all._taken);
         }
 
-        /// <summary>A call has ended.</summary>
+        /// <summary>Records that a call has completed, and wakes the caller of <see cref="WaitAsync"/>.</summary>
         public void GiveBack()
         {
             Interlocked.Decrement(ref _taken);
@@ -58,7 +66,9 @@ internal sealed class CallPlaces(int most)
             Interlocked.Exchange(ref _freed, null)?.TrySetResult();
         }
 
-        /// <summary>The connection has ended; its calls may not have.</summary>
+        /// <summary>
+        /// Unregisters the closed connection. Calls that are still running count against the limit until they complete.
+        /// </summary>
         public void Dispose() => Interlocked.Decrement(ref all._connections);
     }
 }

@@ -2,41 +2,52 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Closes a connection that begins calls only to cancel them: each costs it 200 bytes, and this node 5 KB and
-/// a wait for the thread pool.</summary>
+/// <summary>
+/// Defends against the HTTP/2 rapid reset attack, by closing a connection that starts calls only to cancel them. Each
+/// such call costs the client 200 bytes, but costs this node 5 KB and a thread-pool work item.
+/// </summary>
 /// <remarks>
-/// A member cancels calls too, when its callers leave or have no more time, and many at once when this node has stood
-/// still. But it has sent at least a part of their messages before.
+/// Members also cancel calls, when their callers cancel or time out, and many at once after this node has been paused.
+/// Those calls are not counted, because a member sends at least part of its message before it cancels.
 /// </remarks>
-/// <param name="connection">The connection.</param>
+/// <param name="connection">The connection to protect.</param>
 internal sealed class CancelledCalls(ConnectionContext connection)
 {
-    /// <summary>How many more calls may be cancelled before their messages than are carried out.</summary>
+    /// <summary>
+    /// The connection is closed when the number of calls that were cancelled without sending any data exceeds the
+    /// number of completed calls by this much.
+    /// </summary>
     public const int Most = 20;
 
-    private readonly HashSet<int> _empty = [];   // calls of whose messages nothing has come
+    private readonly HashSet<int> _empty = []; // The IDs of the streams on which no DATA frame has arrived.
     private int _count;
 
-    /// <summary>Whether the connection was closed.</summary>
+    /// <summary>Whether this guard has closed the connection.</summary>
     public bool IsClosed { get; private set; }
 
-    /// <summary>The client has sent the headers of a call.</summary>
+    /// <summary>Records that the client has started a call by sending a HEADERS frame.</summary>
     public void Begin(int call)
     {
-        // Some of those have ended without a message: there are never so many at once.
+        // More streams without data than can be open at one time means that some ended without a message, which no
+        // member does.
         if (_empty.Add(call) && _empty.Count > CallPlaces.MostOfOne) Close();
     }
 
-    /// <summary>The client has sent something of the call's message.</summary>
+    /// <summary>
+    /// Records that the client has sent a DATA frame for a call, so that cancelling the call is no longer suspicious.
+    /// </summary>
     public void Send(int call) => _empty.Remove(call);
 
-    /// <summary>The client has cancelled a call.</summary>
+    /// <summary>
+    /// Records that the client has reset a stream, and closes the connection if too many streams were reset without
+    /// sending data.
+    /// </summary>
     public void Cancel(int call)
     {
         if (_empty.Remove(call) && Interlocked.Increment(ref _count) >= Most) Close();
     }
 
-    /// <summary>A call was carried out.</summary>
+    /// <summary>Records that a call has completed, which offsets one suspicious cancellation.</summary>
     public void End()
     {
         if (Volatile.Read(ref _count) > 0) Interlocked.Decrement(ref _count);
@@ -46,6 +57,6 @@ internal sealed class CancelledCalls(ConnectionContext connection)
     {
         if (IsClosed) return;
         IsClosed = true;
-        connection.Abort(new ConnectionAbortedException("It begins calls and cancels them at once."));
+        connection.Abort(new ConnectionAbortedException("The client reset too many calls without sending data."));
     }
 }

@@ -4,9 +4,12 @@ using System.Net.Sockets;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>The IP addresses of the members. Without an identity, places are kept for them.</summary>
-/// <param name="members">Lists the members.</param>
-/// <param name="time">Says when their names have to be resolved again.</param>
+/// <summary>
+/// Caches the resolved IP addresses of the cluster's members. Without TLS, the peer port uses them to give members
+/// priority under its connection limit.
+/// </summary>
+/// <param name="members">Returns the current members.</param>
+/// <param name="time">The clock that determines when the host names are resolved again.</param>
 internal sealed class KnownAddresses(Func<IEnumerable<Member>> members, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
@@ -14,14 +17,17 @@ internal sealed class KnownAddresses(Func<IEnumerable<Member>> members, TimeProv
     private volatile FrozenSet<IPAddress> _known = [];
     private long _since;
 
-    /// <summary>Whether a connection comes from a member's address, as they were some seconds ago.</summary>
+    /// <summary>
+    /// Returns whether an endpoint has a member's IP address, according to the cache. Starts a background refresh if
+    /// the cache is older than 10 seconds.
+    /// </summary>
     public bool Contains(EndPoint? from)
     {
         if (time.GetElapsedTime(Volatile.Read(ref _since)) > Interval) Refresh();
         return from is IPEndPoint known && _known.Contains(Plain(known.Address));
     }
 
-    /// <summary>Begins to resolve the names of the members.</summary>
+    /// <summary>Starts resolving the members' host names in the background.</summary>
     public void Refresh()
     {
         Volatile.Write(ref _since, time.GetTimestamp());
@@ -38,7 +44,7 @@ internal sealed class KnownAddresses(Func<IEnumerable<Member>> members, TimeProv
         }
         catch (Exception fault) when (fault is SocketException or ArgumentException)
         {
-            return [];   // this node cannot reach such a member either
+            return []; // Ignore a member whose name does not resolve; this node cannot connect to it either.
         }
     }
 

@@ -14,8 +14,12 @@ using Pinyon.Peering.Bulk;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>What answers over HTTP/2 on the peers' port: the bulk service, gRPC's health, and reflection.</summary>
-/// <remarks>It has services of its own, so none of the application's endpoints or middleware is here.</remarks>
+/// <summary>
+/// The HTTP/2 application on the peer port, which hosts the bulk service, gRPC health checks and gRPC reflection.
+/// </summary>
+/// <remarks>
+/// It has its own service container, so none of the host application's endpoints or middleware apply.
+/// </remarks>
 internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IHostApplicationLifetime, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -36,7 +40,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
         _answer = builder.Build();
     }
 
-    /// <summary>What its routing needs.</summary>
+    /// <summary>The private service container that routing and gRPC use on the peer port.</summary>
     public IServiceProvider Services => _services;
 
     CancellationToken IHostApplicationLifetime.ApplicationStarted => new(canceled: true);
@@ -45,13 +49,16 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
 
     CancellationToken IHostApplicationLifetime.ApplicationStopped => default;
 
-    /// <summary>Ends the calls that watch this node's health, which would keep the port from closing.</summary>
+    /// <summary>
+    /// Signals shutdown, which ends streaming health-watch calls. Those calls would otherwise prevent the server from
+    /// stopping.
+    /// </summary>
     public void StopApplication() => _stopping.Cancel();
 
     /// <inheritdoc/>
     public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
     {
-        // Kestrel keeps one context for each of its streams, so a call allocates none.
+        // Reuse the context that Kestrel caches for each stream, to avoid an allocation per call.
         var kept = contextFeatures as IHostContextContainer<DefaultHttpContext>;
         if (kept?.HostContext is { } used)
         {
@@ -76,7 +83,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
         places.Take();
         try
         {
-            context.RequestServices = _services;   // all of them are singletons
+            context.RequestServices = _services; // No request scope is needed, because all services are singletons.
             await _answer(context);
             context.Features.Get<CancelledCalls>()?.End();
         }
@@ -102,19 +109,22 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
         services.AddSingleton<IHostApplicationLifetime>(this);
         services.AddGrpc(static options => options.MaxReceiveMessageSize = Chunk.MaxLength);
 
-        // The limit is for compressed messages: one of 64 KB could become 64 MB.
+        // Disable compression. The size limit applies to the compressed message, and 64 KB could expand to 64 MB.
         services.PostConfigure<GrpcServiceOptions>(static options => options.CompressionProviders.Clear());
         services.AddSingleton(bulk);
         services.AddSingleton<IServiceMethodProvider<BulkService>, BulkMethods>();
 
-        // The port is healthy while it answers; whether the node is ready is a question for its administration.
+        // Report healthy whenever the port responds. The node's readiness is reported by its admin endpoints instead.
         services.AddGrpcHealthChecks(static options => options.Services.Map(BulkMethods.Service, static _ => true))
             .AddCheck("port", static () => HealthCheckResult.Healthy());
         PeerReflection.AddTo(services);
         return services.BuildServiceProvider();
     }
 
-    /// <summary>The application's loggers, which do not end with the port.</summary>
+    /// <summary>
+    /// Wraps the host application's logger factory, so that disposing the peer port's services does not dispose the
+    /// factory.
+    /// </summary>
     private sealed class Unowned(ILoggerFactory loggers) : ILoggerFactory
     {
         public ILogger CreateLogger(string categoryName) => loggers.CreateLogger(categoryName);

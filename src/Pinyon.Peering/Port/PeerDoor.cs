@@ -9,36 +9,47 @@ using Pinyon.Peering.Lanes.Sockets;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Takes the connections of peers: lanes are kept here, and all others are handed to Kestrel.</summary>
+/// <summary>
+/// Accepts connections on the peer port and detects their protocol. It serves framed peer connections itself, and
+/// passes HTTP/2 connections to Kestrel.
+/// </summary>
 /// <remarks>
 /// <para>
-/// One port serves both. A thread of its own accepts connections and follows them until it is known what they are, TLS
-/// handshake included. It never waits for one of them, so those that say nothing delay no others.
+/// One dedicated thread accepts connections and drives their handshakes, including TLS, until the protocol is known.
+/// The thread never blocks on a single connection, so silent clients do not delay others.
 /// </para>
 /// <para>
-/// What goes wrong with a connection, even that there is no thread or descriptor for it, ends that connection only.
+/// Any failure on a connection, even running out of threads or file descriptors, closes only that connection.
 /// </para>
 /// </remarks>
 internal sealed class PeerDoor : IConnectionListener
 {
-    /// <summary>Connections that are accepted before those that are there are looked after again.</summary>
+    /// <summary>
+    /// The maximum number of connections that are accepted in a row before the pending handshakes are serviced again.
+    /// </summary>
     private const int MaxAcceptedTogether = 100;
 
-    /// <summary>How often a thread is tried for a member's lane: others may take those of strangers that have ended.
+    /// <summary>
+    /// The maximum number of attempts to start a thread for a member's connection. Each retry first closes an
+    /// unauthenticated connection, but other code may take the thread that this frees.
     /// </summary>
     private const int MostThreadTries = 5;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long the door waits for more to happen when it has many arrivals: each look at them costs 100 µs.
+    /// <summary>
+    /// How long the listener pauses between polls when many connections are pending. Each poll then costs about 100 µs,
+    /// so it pays to let events accumulate.
     /// </summary>
     private static readonly TimeSpan CrowdedPause = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>How long a connection may take to show what it is, and who.</summary>
+    /// <summary>
+    /// How long a new connection may take to authenticate and reveal its protocol before it is closed.
+    /// </summary>
     private static readonly TimeSpan ArrivalTime = TimeSpan.FromSeconds(5);
 
-    // Lanes, and connections that take their time to show what they are: one more closes the oldest. A member takes
-    // milliseconds, so it is never the oldest.
+    // The limit for peer connections and, separately, for pending connections. Exceeding it closes the oldest one. A
+    // member completes its handshake in milliseconds, so its pending connection is never the oldest.
     private readonly int _most;
     private readonly Func<EndPoint?, bool> _isMember;
     private readonly LanePort _port;
@@ -51,11 +62,14 @@ internal sealed class PeerDoor : IConnectionListener
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ManualResetEventSlim _closing = new();
 
-    /// <param name="endpoint">Where to listen.</param>
-    /// <param name="port">Answers what comes by lane.</param>
-    /// <param name="options">Who may connect, and how many at once.</param>
-    /// <param name="isMember">Whether places are kept for connections from an address.</param>
-    /// <param name="bound">A socket that listens there already.</param>
+    /// <summary>Starts listening and starts the thread that accepts connections.</summary>
+    /// <param name="endpoint">The address to listen on.</param>
+    /// <param name="port">The services that handle requests on peer connections.</param>
+    /// <param name="options">Provides the TLS identity and the connection limit.</param>
+    /// <param name="isMember">
+    /// Returns whether a remote address belongs to a member, whose connections have priority.
+    /// </param>
+    /// <param name="bound">A socket that is already listening on the endpoint, or null to create one.</param>
     public PeerDoor(
         IPEndPoint endpoint, LanePort port, PeeringOptions options,
         Func<EndPoint?, bool> isMember, Socket? bound = null)
@@ -70,18 +84,21 @@ internal sealed class PeerDoor : IConnectionListener
         _listener.Blocking = false;
         _contexts = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(), port.Logger);
         EndPoint = _listener.LocalEndPoint!;
-        new Thread(Run) { Name = "pinyon peer door", IsBackground = true }.UnsafeStart();
+        new Thread(Run) { Name = "pinyon listener", IsBackground = true }.UnsafeStart();
     }
 
     public EndPoint EndPoint { get; }
 
-    /// <summary>Connections that have not shown yet what they are.</summary>
+    /// <summary>The number of accepted connections whose handshake has not finished.</summary>
     public int Arriving => _arrivals.Count;
 
-    /// <summary>Open lanes.</summary>
+    /// <summary>The number of open peer connections.</summary>
     public int Lanes => _lanes.Count;
 
-    /// <summary>Starts the thread of a lane; throws if the system has no other one.</summary>
+    /// <summary>
+    /// The function that starts a peer connection's reading thread. It throws if the system cannot create another
+    /// thread.
+    /// </summary>
     public Action<Action, Action<Exception>> StartThread { get; init; } = LaneThread.Start;
 
     public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -97,7 +114,9 @@ internal sealed class PeerDoor : IConnectionListener
         return null;
     }
 
-    /// <summary>Closes the door, and ends what came in by it as a lane.</summary>
+    /// <summary>
+    /// Stops accepting connections, closes all peer connections and waits for their threads to finish.
+    /// </summary>
     public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
     {
         _closing.Set();
@@ -138,7 +157,8 @@ internal sealed class PeerDoor : IConnectionListener
             }
             catch (Exception fault)
             {
-                // No descriptor or no memory is left, so far.
+                // The process is probably out of file descriptors or memory. Close the oldest pending connection to
+                // free some, and retry after a pause.
                 IdentityLog.Refused(_port.Logger, null, fault.Message);
                 if (_arrivals.Count > 0) Close(_arrivals.GetAt(0).Value);
                 _closing.Wait(LookInterval);
@@ -179,7 +199,7 @@ internal sealed class PeerDoor : IConnectionListener
             }
             catch (SocketException)
             {
-                socket.Dispose();   // the client has left already
+                socket.Dispose(); // The client has already disconnected.
             }
         }
         while (++count < MaxAcceptedTogether && _listener.Poll(TimeSpan.Zero, SelectMode.SelectRead));
@@ -217,7 +237,10 @@ internal sealed class PeerDoor : IConnectionListener
         Start(lane);
     }
 
-    /// <summary>Starts a lane. When the system has no thread for that of a member, strangers lose theirs.</summary>
+    /// <summary>
+    /// Starts a connection's reading thread. If no thread can be created for a member's connection, closes
+    /// unauthenticated connections to free theirs.
+    /// </summary>
     private void Start(LaneSession lane)
     {
         for (int tries = 1; ; tries++)
@@ -233,7 +256,7 @@ internal sealed class PeerDoor : IConnectionListener
                 if (mayHave && _lanes.TakeStrangers() is { } stranger)
                 {
                     Close(stranger);
-                    _closing.Wait(CrowdedPause);   // until its thread has ended
+                    _closing.Wait(CrowdedPause); // Give the closed connection's thread time to exit.
                     continue;
                 }
 

@@ -10,10 +10,12 @@ using Pinyon.Peering.Wire;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>gRPC's reflection, so that tools such as grpcurl know the services of the port.</summary>
+/// <summary>
+/// Adds gRPC server reflection to the peer port, so that tools such as grpcurl can discover its services.
+/// </summary>
 /// <remarks>
-/// Its package finds services by .NET's reflection and cannot be trimmed. A native build leaves it out: PinyonNative
-/// in the project file.
+/// The reflection package uses .NET reflection and cannot be trimmed, so native builds omit it (see <c>PinyonNative</c>
+/// in the project file).
 /// </remarks>
 internal static class PeerReflection
 {
@@ -26,13 +28,14 @@ internal static class PeerReflection
     {
     }
 #else
-    // The bulk service has no generated class by which the package would find it.
+    // The services are listed explicitly, because the bulk service has no generated base class for the reflection
+    // package to discover.
     private static Google.Protobuf.Reflection.ServiceDescriptor[] Known =>
         [.. BulkReflection.Descriptor.Services, Health.Descriptor, ServerReflection.Descriptor];
 
     public static void AddTo(IServiceCollection services)
     {
-        // Made at the first call: most nodes never get one, and need not build the descriptors.
+        // Create the services lazily. Most nodes never receive a reflection call, and need not build the descriptors.
         services.AddSingleton(static _ => new ReflectionServiceImpl(Known));
         services.AddSingleton(static _ => new ReflectionV1ServiceImpl(Known));
         services.AddGrpcReflection();

@@ -4,17 +4,20 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Gives Kestrel the decrypted bytes of a connection.</summary>
+/// <summary>
+/// Adapts an authenticated TLS stream to a Kestrel connection, so that Kestrel reads and writes plaintext.
+/// </summary>
 internal sealed class StreamConnection : DefaultConnectionContext, IDuplexPipe
 {
     private readonly Stream _stream;
 
-    // Never disposed: it has neither a timer nor a wait handle. That of the base is cancelled by the thread pool, and
-    // ends the process if it was disposed before.
+    // Never disposed, because it has neither a timer nor a wait handle. The base class's token source is not used: it
+    // is cancelled on the thread pool, which crashes the process if the source has been disposed by then.
     private readonly CancellationTokenSource _closed = new();
 
-    /// <param name="stream">The connection; it ends with this object.</param>
-    /// <param name="from">The address of the other side.</param>
+    /// <summary>Wraps a stream as a Kestrel connection.</summary>
+    /// <param name="stream">The connection's stream, which is disposed with this object.</param>
+    /// <param name="from">The client's address.</param>
     public StreamConnection(Stream stream, IPEndPoint? from)
         : base(Guid.NewGuid().ToString("N"))
     {

@@ -4,23 +4,25 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Shows the web server the calls of an HTTP/2 connection one by one, and none of a connection that cancels
-/// them at once.</summary>
+/// <summary>
+/// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
+/// reset attack is detected.
+/// </summary>
 /// <remarks>
-/// The server queues every call that it sees for the thread pool, and a connection can bring a thousand in one read. So
-/// this reader waits in the same queue after each, and calls of other connections come between. It waits longer when
-/// too many calls are under way.
+/// Kestrel queues every call to the thread pool as soon as it reads the call, and one read can contain a thousand
+/// calls. This reader yields to the same queue after each call, so that calls from other connections are interleaved.
+/// It also waits while the limit on concurrent calls is reached.
 /// </remarks>
-/// <param name="transport">The connection.</param>
-/// <param name="places">Its calls under way.</param>
-/// <param name="cancelled">Closes it when it cancels its calls at once.</param>
+/// <param name="transport">The underlying connection.</param>
+/// <param name="places">The connection's quota of concurrent calls.</param>
+/// <param name="cancelled">The guard that closes the connection if the client resets too many calls.</param>
 internal sealed class WatchedTransport(IDuplexPipe transport, CallPlaces.Part places, CancelledCalls cancelled)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;
     private readonly CallFrames _frames = new(cancelled);
     private ReadOnlySequence<byte> _shown;
-    private long _start;   // bytes that the server has taken
+    private long _start; // The number of bytes that Kestrel has consumed.
     private bool _hasMore;
 
     PipeReader IDuplexPipe.Input => this;
@@ -63,7 +65,7 @@ internal sealed class WatchedTransport(IDuplexPipe transport, CallPlaces.Part pl
     {
         await Task.Yield();
         await places.WaitAsync();
-        _frames.Begins.Dequeue();   // this call is shown now
+        _frames.Begins.Dequeue(); // Release the next call to Kestrel.
         return Show(await _input.ReadAsync(cancellationToken));
     }
 
@@ -73,7 +75,7 @@ internal sealed class WatchedTransport(IDuplexPipe transport, CallPlaces.Part pl
         foreach (ReadOnlyMemory<byte> part in there.Slice(_frames.Position - _start)) _frames.Read(part.Span);
         if (cancelled.IsClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
 
-        // The first call that has just come is shown at once, if there is a place for it.
+        // Release the first newly arrived call without yielding, if the connection's quota allows another call.
         if (!_hasMore && places.IsFree) _frames.Begins.TryDequeue(out _);
         _hasMore = _frames.Begins.TryPeek(out long next);
         _shown = _hasMore ? there.Slice(0, next - _start) : there;

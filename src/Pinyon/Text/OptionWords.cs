@@ -1,20 +1,22 @@
 namespace Pinyon.Text;
 
-/// <summary>How a sentence about options names them and writes their values: as code does. A program with flags has
-/// words of its own, so that the rules stand once.</summary>
+/// <summary>
+/// Formats option names and values for validation messages, as they appear in C# code. The server overrides this class
+/// to use its flag syntax, so that both share the same validation rules.
+/// </summary>
 internal class OptionWords
 {
     public static OptionWords OfCode { get; } = new();
 
-    /// <summary>An option of a node.</summary>
+    /// <summary>Returns the display name of a node option, given its property name.</summary>
     public virtual string Node(string option) => option;
 
-    /// <summary>An option of a group.</summary>
+    /// <summary>Returns the display name of a group option, given its property name.</summary>
     public virtual string Group(string option) => option;
 
     public virtual string Size(long bytes) => $"{bytes}";
 
-    /// <summary>A size that is enough, as one would write it.</summary>
+    /// <summary>Formats a minimum size in bytes. An override may round up to a value that a user would write.</summary>
     public virtual string LeastSize(long bytes) => $"{bytes}";
 
     public virtual string Time(TimeSpan time) => $"{time}";

@@ -229,7 +229,10 @@ internal static class LimitTable
             Bound = "{--max-in-flight}, a quarter each for requests and replies, sent and taken",
             Time = "The request's deadline, or {MessageBudget.LongestStand} without progress while others wait",
             WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
-            Shown = ["node.messages.requestsTaken.bytes", "node.messages.repliesSent.waiting", "node.messages.refused"],
+            Shown =
+            [
+                "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.refused",
+            ],
             Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheRooms",
         },
         new()

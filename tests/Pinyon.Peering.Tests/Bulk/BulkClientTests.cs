@@ -121,7 +121,7 @@ public sealed class BulkClientTests : IAsyncLifetime
 
         PeerException fault = await failing;
         (fault.Failure, fault.WasNeverSent).ShouldBe((PeerFailure.Unreachable, false));
-        fault.Message.ShouldContain("closed on this side");
+        fault.Message.ShouldContain("this node has closed the connection");
         await _handler.Cancelled;
         (await FailAsync(_client.AskAsync(PeerRequests.Get("k"u8), Long, Token)))
             .Failure.ShouldBe(PeerFailure.Unreachable);

@@ -41,8 +41,9 @@ public sealed class ReplyCodecTests
     [Fact]
     public void Statuses_OnTheWire_KeepTheirNumbers() => Enum.GetNames<PeerStatus>().ShouldBe(
     [
-        "Found", "NotFound", "Stored", "Moved", "Late", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
-        "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "Refused", "Unchanged", "Granted",
+        "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
+        "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
+        "LoadLeaseGranted",
     ]);
 
     [Theory]

@@ -53,8 +53,9 @@ public sealed class RequestCodecTests
     {
         Enum.GetNames<PeerOperation>().ShouldBe(
         [
-            "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Revoke", "Replicate", "Renew", "Update",
-            "Touch", "Scan", "Take", "Give", "Publish", "Claim", "Extend", "Release", "Deliver",
+            "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
+            "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
+            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -176,7 +177,7 @@ public sealed class RequestCodecTests
     [InlineData("RemoveTag", 255, WireFault.None)]
     [InlineData("RemoveTag", 256, WireFault.BadTag)]
     [InlineData("Explain", 0, WireFault.EmptyKey)]
-    [InlineData("Take", 0, WireFault.None)]
+    [InlineData(nameof(PeerOperation.Take), 0, WireFault.None)]
     [InlineData("Explain", 65_535, WireFault.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, WireFault expected) =>
         Judge(Of(

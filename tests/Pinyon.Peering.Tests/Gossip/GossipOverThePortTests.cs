@@ -41,7 +41,7 @@ public sealed class GossipOverThePortTests
         await Should.ThrowAsync<AuthenticationException>(
             stranger.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), afresh: false, Token));
 
-        (await one.Log.First.WaitAsync(Token)).ShouldContain("not proven by the cluster's secret");
+        (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");
         one.Membership.Current.Members.Length.ShouldBe(1);
     }
 

@@ -56,7 +56,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         Task asked = AskAsync(MemberFiles.WithSecret("node2", Secrets(asker)));
 
         if (isAnswered) await asked;
-        else (await Should.ThrowAsync<PeerException>(asked)).Message.ShouldContain("not proven by the cluster");
+        else (await Should.ThrowAsync<PeerException>(asked)).Message.ShouldContain("not created with the cluster");
         _handler.Requests.Count.ShouldBe(isAnswered ? 1 : 0);
     }
 

@@ -132,7 +132,7 @@ public sealed class LanePlacesTests : IAsyncLifetime
                 await hoarders[^1].SendAsync(part);
             }
 
-            await EventuallyAsync(() => _host.Complaints.Any(line => line.Contains("too much in memory")));
+            await EventuallyAsync(() => _host.Complaints.Any(line => line.Contains("total buffer limit")));
             await _client.SendAsync(RawLane.Frame(1, Revoke));
             await _client.ReadReplyAsync(1);
         }

@@ -117,7 +117,7 @@ public sealed class PeerLaneFaultTests : IDisposable
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
 
         told.Failure.ShouldBe(PeerFailure.Broken);
-        told.Message.ShouldEndWith("it speaks the versions 0 to 0 of the protocol");
+        told.Message.ShouldEndWith("it supports only versions 0 to 0 of the protocol");
         told.WasNeverSent.ShouldBeTrue();
         await owner.EndAsync();
     }

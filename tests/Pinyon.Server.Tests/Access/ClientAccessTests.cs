@@ -46,7 +46,7 @@ public sealed class ClientAccessTests : IDisposable
 
         access.RightsOf($"Bearer {_one.Token}").ShouldBeNull();
         access.RightsOf($"Bearer {_other.Token}").ShouldBe(Rights.Admin);
-        _log.Lines.ShouldBe([$"Information: {_file} changed, and the new content is used from now on."]);
+        _log.Lines.ShouldBe([$"Information: Reloaded the changed credential files {_file}."]);
     }
 
     [Fact]
@@ -68,7 +68,8 @@ public sealed class ClientAccessTests : IDisposable
 
         access.RightsOf($"Bearer {_one.Token}").ShouldBe(Rights.Read);
         _log.Lines.ShouldHaveSingleItem().ShouldStartWith(
-            $"Warning: A changed file cannot be used, and the old content stays valid. {_file}: line 1 is not NAME ");
+            "Warning: A changed credential file cannot be used; the previous credentials stay in effect until it is "
+            + $"fixed. {_file}: line 1 is not NAME ");
         _log.Lines[0].ShouldNotContain(_other.Token);
     }
 

@@ -158,8 +158,8 @@ public sealed class FaultSentenceTests
     [InlineData(
         "--peer-secret-file a --peer-cert b --peer-key c --peer-ca d",
         "--peer-secret-file and --peer-cert both say how members know each other; give one.")]
-    [InlineData("--peer-secret-file a", "--peer-secret-file cannot be used: {0}a: contains 0 secrets, not one, or two "
-        + "while they change.")]
+    [InlineData("--peer-secret-file a", "--peer-secret-file cannot be used: {0}a: contains 0 secrets; expected one, "
+        + "or two during a rotation.")]
     [InlineData("--peer-cert a --peer-key b --peer-ca c", "--peer-cert cannot be used: {0}a, {0}b, {0}c: The "
         + "certificate contents do not contain a PEM with a CERTIFICATE label, or the content is malformed.")]
     [InlineData("--http-cert a --http-key b", "--http-cert cannot be used: {0}a, {0}b: The "

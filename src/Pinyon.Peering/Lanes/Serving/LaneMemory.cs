@@ -1,24 +1,28 @@
 namespace Pinyon.Peering.Lanes.Serving;
 
 /// <summary>
-/// Bounds what all lanes of a port have in memory together: frames that came in part, and replies that were not read.
+/// Limits the total memory that incoming peer connections use for partly received frames and unsent replies.
 /// </summary>
 /// <remarks>
-/// When it is too much, the lane that has most is closed. One that reads and writes as members do has little.
+/// When the limit is exceeded, the connection that uses the most memory is closed. A well-behaved member's connection
+/// uses very little.
 /// </remarks>
 internal sealed class LaneMemory
 {
-    /// <summary>The most bytes of all lanes.</summary>
+    /// <summary>The maximum number of bytes that all incoming peer connections may buffer together.</summary>
     public const long MaxBytes = 64 << 20;
 
-    /// <summary>Changes of fewer bytes are not told, so that few messages need the lock.</summary>
+    /// <summary>
+    /// The minimum change in bytes that a connection reports. Ignoring smaller changes means that few messages need the
+    /// lock.
+    /// </summary>
     public const int Step = 64 << 10;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<LaneService, long> _lanes = [];
     private long _total;
 
-    /// <summary>The bytes of all lanes.</summary>
+    /// <summary>The number of bytes that all incoming peer connections currently buffer.</summary>
     public long Bytes
     {
         get
@@ -27,8 +31,11 @@ internal sealed class LaneMemory
         }
     }
 
-    /// <summary>Says how many bytes a lane has now.</summary>
-    /// <returns>The lane to be closed; null: there is room for all.</returns>
+    /// <summary>Records how many bytes a connection currently buffers.</summary>
+    /// <returns>
+    /// The connection with the largest usage, which the caller must close, if the total exceeds the limit; otherwise
+    /// null.
+    /// </returns>
     public LaneService? Set(LaneService lane, long bytes)
     {
         lock (_lock)

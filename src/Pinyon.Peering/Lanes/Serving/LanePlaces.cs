@@ -3,17 +3,18 @@ using Pinyon.Peers;
 namespace Pinyon.Peering.Lanes.Serving;
 
 /// <summary>
-/// Counts the requests of one lane that wait, by class, so that one class never takes another's places.
+/// Limits the number of in-progress requests on one incoming peer connection. Urgent requests, loads and other requests
+/// have separate limits, so that no category can starve another.
 /// </summary>
 /// <remarks>
-/// Requests that are answered at once take no place. Only the thread that reads the lane takes places, so one that it
-/// found free remains free until it takes it.
+/// Requests that complete synchronously need no permit. Only the connection's reading thread acquires permits, so a
+/// permit that this thread finds available stays available until it is acquired.
 /// </remarks>
 internal sealed class LanePlaces
 {
-    // What ends copies and keeps replicas lets other requests complete: it must never wait behind those. Loads wait for
-    // an origin, possibly for seconds, and are short; what else waits, for copies to end or for replicas, may carry a
-    // value of 64 KB.
+    // Urgent requests (invalidation and replication) unblock other requests, so they must never wait behind them. Loads
+    // may wait seconds for the origin but are small, so their limit is higher. Other requests wait for invalidations or
+    // replicas, and each may hold a 64 KB value.
 
     public const int MaxUrgent = 4_096;
     public const int MaxLoads = 16_384;
@@ -33,13 +34,18 @@ internal sealed class LanePlaces
         return Volatile.Read(ref _taken[place]) < Most[place];
     }
 
-    /// <summary>Whether more than one request of the class waits.</summary>
+    /// <summary>
+    /// Returns whether more than one request in the category of <paramref name="operation"/> is in progress.
+    /// </summary>
     public bool IsShared(PeerOperation operation) => Volatile.Read(ref _taken[ClassOf(operation)]) > 1;
 
     public void Take(PeerOperation operation) => Interlocked.Increment(ref _taken[ClassOf(operation)]);
 
     public void GiveBack(PeerOperation operation) => Interlocked.Decrement(ref _taken[ClassOf(operation)]);
 
-    private static int ClassOf(PeerOperation operation) =>
-        operation.WaitsForLoads() ? Loads : operation.IsUrgent() ? Urgent : Others;
+    private static int ClassOf(PeerOperation operation)
+    {
+        if (operation.WaitsForLoads()) return Loads;
+        return operation.IsUrgent() ? Urgent : Others;
+    }
 }

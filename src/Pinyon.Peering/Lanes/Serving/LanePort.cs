@@ -4,17 +4,20 @@ using Pinyon.Peers;
 
 namespace Pinyon.Peering.Lanes.Serving;
 
-/// <summary>What the lanes that come in by one port share.</summary>
-/// <param name="Handler">Answers the requests.</param>
-/// <param name="Parked">Keeps the replies that are too long for a lane.</param>
-/// <param name="Logger">Where lanes that were ended are logged.</param>
-/// <param name="Time">The clock of all limits.</param>
+/// <summary>The services and counters that all incoming connections of one peer port share.</summary>
+/// <param name="Handler">Executes the requests.</param>
+/// <param name="Parked">Stores replies that are too large for a peer connection until they are fetched.</param>
+/// <param name="Logger">Receives log messages about closed connections and failed requests.</param>
+/// <param name="Time">The clock for all timeouts.</param>
 internal sealed record LanePort(IPeerHandler Handler, ParkedReplies Parked, ILogger Logger, TimeProvider Time)
 {
-    /// <summary>Takes gossip, which it has to read at once; null = the node has its members from elsewhere.</summary>
+    /// <summary>
+    /// Handles incoming gossip messages, or null if the node does not use gossip. The message's memory is valid only
+    /// during the call.
+    /// </summary>
     public Action<ReadOnlyMemory<byte>>? Gossip { get; init; }
 
-    /// <summary>What all lanes have in memory.</summary>
+    /// <summary>Tracks and limits the memory that all incoming peer connections use for buffers.</summary>
     public LaneMemory Memory { get; } = new();
 
     /// <inheritdoc cref="PortStatistics.Closed"/>

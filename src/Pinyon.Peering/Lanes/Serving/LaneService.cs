@@ -8,27 +8,36 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Lanes.Serving;
 
-/// <summary>The server side of a lane: a protocol that others carry, as <see cref="LaneClient"/> is.</summary>
+/// <summary>
+/// The server side of the protocol on one peer connection: performs the handshake, decodes requests and sends replies.
+/// A driver reads the socket and calls <see cref="Receive"/>.
+/// </summary>
 /// <remarks>
-/// Most requests are answered by the thread that read them. Those that wait are answered when they complete, and delay
-/// no others. Nothing here blocks that thread: what finds no place is refused.
+/// Most requests complete synchronously on the reading thread. The others are answered when they complete, without
+/// delaying later requests. The reading thread never blocks: a request that exceeds a limit is rejected.
 /// </remarks>
 internal sealed class LaneService : IDisposable
 {
-    /// <summary>With more bytes than this unread by the client, only short replies are sent.</summary>
+    /// <summary>
+    /// The number of queued reply bytes above which the client counts as slow. Only replies of up to
+    /// <see cref="ShortReply"/> bytes are then sent directly, and larger ones are deferred.
+    /// </summary>
     /// <remarks>
-    /// Short ones with their headers have 64 bytes, and a client has at most 65,536 calls open. So only one that
-    /// ignores that limit comes to twice as much, which ends its lane.
+    /// Such a reply has at most 64 bytes with its header, and a client has at most 65,536 pending requests. Only a
+    /// client that ignores that limit can reach twice this size, which closes its connection.
     /// </remarks>
     public const int MaxUnread = 4 << 20;
 
-    /// <summary>How long a client may take for its hello.</summary>
+    /// <summary>How long the server waits for the client's hello message before it closes the connection.</summary>
     public static readonly TimeSpan HelloTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Enough for a refusal, and for the acknowledgement of a write or a revocation.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a reply that is sent directly to a slow client. It is enough for a rejection, or
+    /// to acknowledge a write or an invalidation.
+    /// </summary>
     private const int ShortReply = 64 - LaneFrame.HeaderLength;
 
-    /// <summary>How long a reply may wait for the message budget if its request does not say.</summary>
+    /// <summary>How long a reply may wait for the message budget if the request does not specify a wait time.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     private readonly LanePort _port;
@@ -38,15 +47,17 @@ internal sealed class LaneService : IDisposable
     private readonly LaneOutput _output;
     private readonly LaneCork _cork = new();
     private readonly LanePlaces _places = new();
-    private readonly object _name = new();   // parked replies outlive the lane, and must not keep its buffers
+    // Identifies this connection to deferred replies, which can outlive it and must not keep its buffers alive.
+    private readonly object _name = new();
     private readonly ConcurrentDictionary<uint, CancellationTokenSource> _waiting = [];
     private readonly CancellationTokenSource _closing = new();
     private CancellationTokenSource? _next;
     private long _counted;
     private int _isOver;
 
-    /// <param name="port">What the lanes of a port share.</param>
-    /// <param name="stream">The connection; it ends with the lane.</param>
+    /// <summary>Creates the protocol state for an accepted connection, and starts the handshake timeout.</summary>
+    /// <param name="port">The services that all connections of the peer port share.</param>
+    /// <param name="stream">The connection's stream, which is disposed with this object.</param>
     public LaneService(LanePort port, Stream stream)
     {
         _port = port;
@@ -60,14 +71,19 @@ internal sealed class LaneService : IDisposable
             Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>The version of the protocol that both sides speak; 0 before the hello.</summary>
+    /// <summary>The negotiated protocol version, or zero until the client's hello has arrived.</summary>
     public int Version { get; private set; }
 
-    /// <summary>Where to receive the next bytes; never empty.</summary>
+    /// <summary>
+    /// The buffer into which the driver must receive the next bytes from the connection. Never empty.
+    /// </summary>
     public Memory<byte> Free => _input.Free;
 
-    /// <summary>Takes bytes that were received into <see cref="Free"/>, and answers the requests in them.</summary>
-    /// <returns>False: the lane has ended.</returns>
+    /// <summary>
+    /// Processes <paramref name="count"/> bytes that the driver has received into <see cref="Free"/>, and handles each
+    /// complete request.
+    /// </summary>
+    /// <returns>False if the connection has closed.</returns>
     public bool Receive(int count)
     {
         _input.Advance(count);
@@ -79,14 +95,14 @@ internal sealed class LaneService : IDisposable
         {
             LaneRead read = AnswerAll();
             if (Volatile.Read(ref _isOver) != 0) return false;
-            if (read is LaneRead.Invalid) End("The client sent a frame that is longer than any of a lane.");
+            if (read is LaneRead.Invalid) End("The client sent a frame that exceeds the maximum size.");
             CountMemory();
         }
 
         return Volatile.Read(ref _isOver) == 0;
     }
 
-    /// <summary>Closes the lane and cancels what its requests wait for.</summary>
+    /// <summary>Closes the connection and cancels its in-progress requests.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isOver, 1) == 0)
@@ -98,13 +114,15 @@ internal sealed class LaneService : IDisposable
         }
     }
 
-    /// <summary>Gives the memory for what is received back; only for the thread that receives, at its end.</summary>
+    /// <summary>
+    /// Releases the receive buffer. Only the reading thread may call this method, after its last read.
+    /// </summary>
     public void Release() => _input.Release();
 
     private bool TryBegin()
     {
         LaneRead read = _input.ReadHello(out LaneHello? hello);
-        if (read is LaneRead.Invalid) End("The first bytes are not those of a lane.");
+        if (read is LaneRead.Invalid) End("The client does not speak the peer protocol.");
         if (read is not LaneRead.Complete) return false;
 
         PeerHello self = _port.Handler.Hello;
@@ -159,7 +177,7 @@ internal sealed class LaneService : IDisposable
                 _port.Gossip?.Invoke(message);
                 break;
             default:
-                string words = $"Such a frame of kind {(byte)frame.Kind} is not known here.";
+                string words = $"A frame of type {(byte)frame.Kind} is unsupported or malformed.";
                 Refuse(frame.Call, LaneRefusal.Unsupported, words);
                 break;
         }
@@ -169,7 +187,8 @@ internal sealed class LaneService : IDisposable
 
     private void AnswerRequest(uint call, ReadOnlyMemory<byte> message)
     {
-        // 1  What is read keeps slices of the message, and the input's buffer is used again.
+        // 1. Decode the request. The message is copied, because the request holds slices of it and the receive buffer
+        //    is reused.
         WireFault fault = RequestCodec.Read(message.ToArray(), out PeerRequest? request);
         if (fault is not WireFault.None)
         {
@@ -177,16 +196,16 @@ internal sealed class LaneService : IDisposable
             return;
         }
 
-        // 2  A place must be free before anything is changed.
+        // 2. Reject the request before it has any effect if too many requests of its category are in progress.
         PeerOperation operation = request!.Operation;
         if (!_places.IsFree(operation))
         {
             _port.Refused.Add(1);
-            Refuse(call, LaneRefusal.Busy, "Too many requests of this kind wait here.");
+            Refuse(call, LaneRefusal.Busy, "Too many requests of this kind are in progress.");
             return;
         }
 
-        // 3  Most answers are there at once.
+        // 3. Run the handler. Most requests complete synchronously and are answered here.
         long wait = request.Header.Wait;
         request.Patience = wait > 0 ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)) : Patience;
         CancellationTokenSource? load = operation.WaitsForLoads() ? TakeSource() : null;
@@ -198,13 +217,16 @@ internal sealed class LaneService : IDisposable
             return;
         }
 
-        // 4  The others are waited for, without this thread.
+        // 4. Otherwise acquire a permit and reply asynchronously, so that this thread can continue reading.
         _places.Take(operation);
-        if (load is not null && !_waiting.TryAdd(call, load)) End("The client gave two loads one number.");
+        if (load is not null && !_waiting.TryAdd(call, load)) End("The peer sent a duplicate request ID.");
         _ = AnswerLaterAsync(call, operation, answer, load);
     }
 
-    /// <summary>A handler that throws at once fails its request, and not the lane.</summary>
+    /// <summary>
+    /// Invokes the request handler. A synchronous exception becomes a failed task, so that it fails only this request
+    /// and not the connection.
+    /// </summary>
     private ValueTask<PeerReply> AskHandler(PeerRequest request, CancellationToken cancellationToken)
     {
         try
@@ -217,7 +239,10 @@ internal sealed class LaneService : IDisposable
         }
     }
 
-    /// <summary>What cancels a load when its caller leaves. One that did not leaves it to the next load.</summary>
+    /// <summary>
+    /// Returns a token source with which the client can cancel one load. Reuses the source of an earlier load that was
+    /// not cancelled, if there is one.
+    /// </summary>
     private CancellationTokenSource TakeSource() =>
         Interlocked.Exchange(ref _next, null) ?? CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
 
@@ -237,7 +262,7 @@ internal sealed class LaneService : IDisposable
             if (!_closing.IsCancellationRequested && load is not { IsCancellationRequested: true })
             {
                 LaneLog.HandlerFailed(_port.Logger, operation, fault);
-                Refuse(call, LaneRefusal.Failed, "The member failed to answer.");
+                Refuse(call, LaneRefusal.Failed, "The member failed to handle the request; see its log.");
             }
         }
         finally
@@ -247,11 +272,13 @@ internal sealed class LaneService : IDisposable
         }
     }
 
-    /// <summary>Ends the wait of a load whose caller has left.</summary>
+    /// <summary>
+    /// Cancels the in-progress load request with the given ID, after the client has sent a cancel frame.
+    /// </summary>
     private async Task CancelAsync(uint call)
     {
         if (!_waiting.TryRemove(call, out CancellationTokenSource? load)) return;
-        await Task.Yield();   // what is cancelled may block, and this thread must not
+        await Task.Yield(); // Cancellation callbacks may block, so they must not run on the reading thread.
         try
         {
             load.Cancel();
@@ -274,24 +301,27 @@ internal sealed class LaneService : IDisposable
             return;
         }
 
-        // Too long for a lane, or for a client that is slow to read: it is fetched by its ticket.
+        // The reply is too large for this connection, or the client reads too slowly. Store the reply and send only its
+        // ID, with which the client fetches it over the bulk connection.
         ulong ticket = _port.Parked.Park(reply, _name);
         if (ticket == 0)
         {
-            Refuse(call, LaneRefusal.ReplyLost, "Too many replies wait here to be fetched.");
+            Refuse(call, LaneRefusal.ReplyLost, "Too many deferred replies are waiting to be fetched.");
             return;
         }
 
-        _output.TryAdd(call, LaneKind.Parked, (ticket, length), static (parked, writer) =>
+        _output.TryAdd(call, LaneKind.Parked, (Id: ticket, Length: length), static (parked, writer) =>
         {
             Span<byte> bytes = writer.GetSpan(2 * sizeof(ulong));
-            BinaryPrimitives.WriteUInt64LittleEndian(bytes, parked.ticket);
-            BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(ulong)..], parked.length);
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes, parked.Id);
+            BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(ulong)..], parked.Length);
             writer.Advance(2 * sizeof(ulong));
         });
     }
 
-    /// <summary>The bytes of its values, without copying them: the least that the reply has.</summary>
+    /// <summary>
+    /// Returns the total length of a reply's values in bytes, which is a lower bound for the reply's encoded size.
+    /// </summary>
     private static long LengthOf(PeerReply reply)
     {
         long bytes = 0;
@@ -300,13 +330,16 @@ internal sealed class LaneService : IDisposable
     }
 
     private void Refuse(uint call, LaneRefusal refusal, string words) => _output.TryAdd(
-        call, LaneKind.Refusal, (refusal, words), static (message, writer) =>
+        call, LaneKind.Refusal, (Code: refusal, Text: words), static (message, writer) =>
         {
-            writer.Write([(byte)message.refusal]);
-            Encoding.UTF8.GetBytes(message.words, writer);
+            writer.Write([(byte)message.Code]);
+            Encoding.UTF8.GetBytes(message.Text, writer);
         });
 
-    /// <summary>Answers a hello with a sentence instead of a version, and closes the connection.</summary>
+    /// <summary>
+    /// Rejects the handshake by sending a hello message with the reason, and then closes the connection. Does nothing
+    /// if the handshake has already completed.
+    /// </summary>
     private void Refuse(string words)
     {
         if (Version == 0) _ = RefuseAsync(words);
@@ -320,7 +353,7 @@ internal sealed class LaneService : IDisposable
         }
         catch (Exception fault) when (fault is IOException or ObjectDisposedException)
         {
-            // The client has left already.
+            // The client has already disconnected.
         }
 
         End(words);
@@ -332,13 +365,17 @@ internal sealed class LaneService : IDisposable
         else Dispose();
     }
 
-    /// <summary>Tells the port what this lane has in memory, if that has changed by much.</summary>
+    /// <summary>
+    /// Reports this connection's buffer usage to the port's memory limiter if it has changed by at least 64 KB. If the
+    /// total exceeds the limit, closes the connection that uses the most.
+    /// </summary>
     private void CountMemory()
     {
         long bytes = _input.Size + _output.Size;
         if (Math.Abs(bytes - Volatile.Read(ref _counted)) < LaneMemory.Step) return;
         Volatile.Write(ref _counted, bytes);
-        _port.Memory.Set(this, bytes)?.End("All lanes together have too much in memory, and this one has most of it.");
+        LaneService? largest = _port.Memory.Set(this, bytes);
+        largest?.End("Peer connections exceeded their total buffer limit, and this one used the most memory.");
         if (Volatile.Read(ref _isOver) != 0) _port.Memory.Set(this, 0);
     }
 

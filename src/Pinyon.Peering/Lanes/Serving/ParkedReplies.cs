@@ -4,31 +4,36 @@ using Pinyon.Peers;
 namespace Pinyon.Peering.Lanes.Serving;
 
 /// <summary>
-/// Replies that are too long for a lane, until the member that asked fetches them by ticket; 5 s at most.
+/// Stores replies that are too large for a peer connection for up to 5 seconds, until the requesting member fetches
+/// them by ID over the bulk connection.
 /// </summary>
-/// <remarks>A parked reply keeps its share of the message budget, so those above 64 KB are bounded by that.</remarks>
+/// <remarks>
+/// A stored reply retains its reservation in the message budget, so the budget bounds the memory of replies larger than
+/// 64 KB.
+/// </remarks>
 internal sealed class ParkedReplies(TimeProvider time) : IDisposable
 {
-    // All lanes share the places, and none can take another's: when there is no free one, the lane that has most of
-    // them loses its oldest reply to a lane that has fewer. So a member that fetches nothing loses only its own.
+    // All connections share the capacity fairly. When the store is full, a new reply evicts the oldest reply of the
+    // connection that has the most, provided that the new reply's connection has fewer. A member that never fetches its
+    // replies therefore loses only its own.
 
-    /// <summary>The most replies at once.</summary>
+    /// <summary>The maximum number of stored replies across all connections.</summary>
     public const int MaxCount = 1_024;
 
-    /// <summary>How long a reply is kept.</summary>
+    /// <summary>How long a reply is stored before it is discarded.</summary>
     public static readonly TimeSpan Life = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, Parked> _replies = [];
     private readonly Dictionary<object, LinkedList<ulong>> _lanes = [];
-    private readonly Queue<(ulong Ticket, long Since)> _order = [];
+    private readonly Queue<(ulong Id, long Since)> _order = [];
     private ITimer? _timer;
     private bool _isOver;
 
-    // Begins at random: a ticket of a process that is gone must not fetch the reply to another question.
+    // Reply IDs start at a random value, so that an ID issued before a restart cannot fetch an unrelated reply.
     private ulong _last = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    /// <summary>How many wait.</summary>
+    /// <summary>The number of replies that are waiting to be fetched.</summary>
     public int Count
     {
         get
@@ -37,10 +42,12 @@ internal sealed class ParkedReplies(TimeProvider time) : IDisposable
         }
     }
 
-    /// <summary>Keeps a reply, and disposes it if it is not fetched in time.</summary>
-    /// <param name="reply">The reply.</param>
-    /// <param name="lane">Stands for the lane that it belongs to.</param>
-    /// <returns>Its ticket; 0 = there is no place, and the reply was disposed.</returns>
+    /// <summary>Stores a reply until it is fetched or expires. An expired reply is disposed.</summary>
+    /// <param name="reply">The reply to store.</param>
+    /// <param name="lane">An object that identifies the connection on which the request arrived.</param>
+    /// <returns>
+    /// The reply's ID, or zero if the store is full or disposed. In that case the reply has been disposed.
+    /// </returns>
     public ulong Park(PeerReply reply, object lane)
     {
         lock (_lock)
@@ -60,13 +67,15 @@ internal sealed class ParkedReplies(TimeProvider time) : IDisposable
         return 0;
     }
 
-    /// <summary>Hands a reply over, once. Null: there is none of that ticket, or its time is over.</summary>
+    /// <summary>
+    /// Removes and returns the reply with the given ID. Returns null if the ID is unknown or the reply has expired.
+    /// </summary>
     public PeerReply? Take(ulong ticket)
     {
         lock (_lock) return RemoveLocked(ticket);
     }
 
-    /// <summary>Drops all replies, and every later one.</summary>
+    /// <summary>Disposes all stored replies and rejects further ones.</summary>
     public void Dispose()
     {
         lock (_lock)
@@ -80,7 +89,11 @@ internal sealed class ParkedReplies(TimeProvider time) : IDisposable
         }
     }
 
-    /// <returns>False: no other lane has more replies here.</returns>
+    /// <summary>Makes space by evicting the oldest reply of the connection that has the most stored replies.</summary>
+    /// <returns>
+    /// False if no connection has at least two more replies than <paramref name="lane"/>, in which case nothing is
+    /// evicted.
+    /// </returns>
     private bool MakeRoomLocked(object lane)
     {
         int own = _lanes.TryGetValue(lane, out LinkedList<ulong>? tickets) ? tickets.Count : 0;
@@ -102,7 +115,7 @@ internal sealed class ParkedReplies(TimeProvider time) : IDisposable
     private void SweepLaterLocked(TimeSpan after)
     {
         _timer ??= time.CreateTimer(
-            static parked => ((ParkedReplies)parked!).Sweep(),
+            static state => ((ParkedReplies)state!).Sweep(),
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan);
@@ -113,23 +126,25 @@ internal sealed class ParkedReplies(TimeProvider time) : IDisposable
     {
         lock (_lock)
         {
-            while (!_isOver && _order.TryPeek(out (ulong Ticket, long Since) first))
+            while (!_isOver && _order.TryPeek(out (ulong Id, long Since) first))
             {
                 TimeSpan left = Life - time.GetElapsedTime(first.Since);
                 if (left > TimeSpan.Zero)
                 {
-                    SweepLaterLocked(left + TimeSpan.FromMilliseconds(1));   // timers may round down
+                    // Add a millisecond, because timers may round down.
+                    SweepLaterLocked(left + TimeSpan.FromMilliseconds(1));
                     return;
                 }
 
                 _order.Dequeue();
-                RemoveLocked(first.Ticket)?.Dispose();
+                RemoveLocked(first.Id)?.Dispose();
             }
         }
     }
 
+    /// <summary>A reply that is waiting to be fetched.</summary>
     /// <param name="Reply">The reply.</param>
-    /// <param name="Lane">The lane that it belongs to.</param>
-    /// <param name="Place">Its ticket among those of the lane.</param>
+    /// <param name="Lane">The object that identifies the connection on which the request arrived.</param>
+    /// <param name="Place">The reply's node in that connection's list of reply IDs.</param>
     private sealed record Parked(PeerReply Reply, object Lane, LinkedListNode<ulong> Place);
 }

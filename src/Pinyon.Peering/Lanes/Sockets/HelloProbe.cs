@@ -6,9 +6,13 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Opens a lane for nothing but the hello, in which a member says who it is.</summary>
-/// <remarks>A process that is frozen still takes connections, but sends no hello.</remarks>
-/// <param name="options">Time to connect, and identity.</param>
+/// <summary>
+/// Checks which member is running at an address, by opening a peer connection and reading only its hello message.
+/// </summary>
+/// <remarks>
+/// A TCP connect alone is not enough: a frozen process still accepts connections, but sends no hello.
+/// </remarks>
+/// <param name="options">Provides the connect timeout and the TLS identity.</param>
 internal sealed class HelloProbe(LaneOptions options)
 {
     /// <inheritdoc cref="IMemberProbe.AskAsync"/>

@@ -4,12 +4,17 @@ using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Connects within the timeout, using only blocking calls: the lane has a thread of its own.</summary>
+/// <summary>Opens the socket of a peer connection with blocking calls, on the connection's dedicated thread.</summary>
 internal static class LaneConnector
 {
+    /// <summary>
+    /// Connects to a member within the connect timeout, and performs the TLS handshake if an identity is configured.
+    /// </summary>
     /// <exception cref="SocketException">The connection failed.</exception>
-    /// <exception cref="TimeoutException">There was none in time.</exception>
-    /// <exception cref="System.Security.Authentication.AuthenticationException">Another one answered.</exception>
+    /// <exception cref="TimeoutException">The connect timeout expired.</exception>
+    /// <exception cref="System.Security.Authentication.AuthenticationException">
+    /// The server is not the expected member.
+    /// </exception>
     public static Stream Connect(Member member, LaneOptions options)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);

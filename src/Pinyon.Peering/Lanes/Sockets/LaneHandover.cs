@@ -1,6 +1,9 @@
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Calls whose replies were read together, and a cursor to the next one to complete.</summary>
+/// <summary>
+/// A batch of requests whose replies arrived in one socket read. The reading thread and thread-pool threads can
+/// complete the requests concurrently.
+/// </summary>
 internal sealed class LaneHandover : IThreadPoolWorkItem
 {
     private readonly List<LaneCall> _calls = [];
@@ -8,10 +11,10 @@ internal sealed class LaneHandover : IThreadPoolWorkItem
 
     public bool HasMore => Volatile.Read(ref _claimed) < _calls.Count;
 
-    /// <summary>Adds a call; only before the first one is completed.</summary>
+    /// <summary>Adds a request to the batch. Must not be called once the completion of the batch has started.</summary>
     public void Add(LaneCall call) => _calls.Add(call);
 
-    /// <summary>Completes the next call on this thread. False if none is left. Thread-safe.</summary>
+    /// <summary>Completes the next request on the current thread. Returns false if none is left. Thread-safe.</summary>
     public bool CompleteNext()
     {
         int next = Interlocked.Increment(ref _claimed) - 1;
@@ -24,14 +27,17 @@ internal sealed class LaneHandover : IThreadPoolWorkItem
         return true;
     }
 
-    /// <summary>Starts over. Only valid while no other thread uses this object.</summary>
+    /// <summary>Empties the batch for reuse. No other thread may be using the batch.</summary>
     public void Clear()
     {
         _calls.Clear();
         _claimed = 0;
     }
 
-    /// <summary>Completes the rest. A continuation that blocks does not delay the calls behind it.</summary>
+    /// <summary>
+    /// Completes the remaining requests on the thread pool. Queues this work item again first, so that a blocking
+    /// continuation does not delay the other requests.
+    /// </summary>
     void IThreadPoolWorkItem.Execute()
     {
         if (HasMore)

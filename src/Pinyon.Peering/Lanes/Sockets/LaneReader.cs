@@ -1,20 +1,26 @@
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Carries the client side of a lane: one thread connects, reads, and completes the calls.</summary>
-/// <param name="lane">The lane.</param>
-/// <param name="member">The member.</param>
-/// <param name="options">Limits and clock.</param>
-/// <param name="watch">Detects callers that block the thread.</param>
+/// <summary>
+/// Drives a <see cref="LaneClient"/> over a socket: a dedicated thread connects, reads replies and completes the
+/// pending requests.
+/// </summary>
+/// <param name="lane">The connection's protocol state.</param>
+/// <param name="member">The member to connect to.</param>
+/// <param name="options">The connect timeout, credentials and clock.</param>
+/// <param name="watch">Detects continuations that block the reading thread.</param>
 internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions options, LaneWatch watch)
 {
     private Stream? _stream;
 
-    /// <summary>Starts a thread; tests let it fail.</summary>
+    /// <summary>
+    /// The function that starts a reading thread. Tests replace it to simulate a failure to create threads.
+    /// </summary>
     public Action<Action, Action<Exception>> StartThread { get; init; } = LaneThread.Start;
 
     public void Start() => RunOnNewThread(Connect);
 
-    // At the process's limit of threads only this lane ends, and the next call tries a new one.
+    // If the process cannot create another thread, only this connection is closed. The next request tries a new
+    // connection.
     private void RunOnNewThread(Action run)
     {
         try
@@ -38,7 +44,7 @@ internal sealed class LaneReader(LaneClient lane, Member member, LaneOptions opt
     {
         var cork = new LaneCork();
 
-        // The system's clock: it measures how long threads are blocked, not how long calls take.
+        // Uses the system clock, not the one in the options, because it measures how long a real thread is blocked.
         var turn = new LaneTurn(watch, () => TakeOver(cork), TimeProvider.System);
         watch.Add(turn);
         try

@@ -3,7 +3,10 @@ using Pinyon.Peering.Lanes.Serving;
 
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Carries the server side of a lane: one thread reads requests and answers most of them itself.</summary>
+/// <summary>
+/// Drives a <see cref="LaneService"/> over a socket: a dedicated thread reads the requests and executes most of them
+/// inline.
+/// </summary>
 internal sealed class LaneSession : IDisposable
 {
     private readonly Stream _stream;
@@ -11,9 +14,10 @@ internal sealed class LaneSession : IDisposable
     private readonly LaneService _lane;
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <param name="port">What the lanes of a port share.</param>
-    /// <param name="stream">The connection; it ends with the lane.</param>
-    /// <param name="begin">What was read from it already.</param>
+    /// <summary>Creates the driver for an accepted connection.</summary>
+    /// <param name="port">The services that all connections of the peer port share.</param>
+    /// <param name="stream">The connection's stream, which is disposed when the connection closes.</param>
+    /// <param name="begin">The bytes that the listener has already read from the stream.</param>
     public LaneSession(LanePort port, Stream stream, ReadOnlyMemory<byte> begin)
     {
         _stream = stream;
@@ -21,17 +25,21 @@ internal sealed class LaneSession : IDisposable
         _lane = new LaneService(port, _stream);
     }
 
-    /// <summary>The address of the client.</summary>
+    /// <summary>The client's address.</summary>
     public EndPoint? From { get; init; }
 
-    /// <summary>Completes when the lane has ended; never fails.</summary>
+    /// <summary>
+    /// A task that completes when the connection has closed and its thread has finished. The task never faults.
+    /// </summary>
     public Task Ended => _ended.Task;
 
-    /// <summary>Begins to serve.</summary>
-    /// <param name="startThread">Starts a thread, which calls the second action if the first one fails.</param>
+    /// <summary>Starts the thread that reads and handles requests.</summary>
+    /// <param name="startThread">
+    /// Runs its first argument on a new thread, and calls its second argument if the first one throws.
+    /// </param>
     public void Start(Action<Action, Action<Exception>> startThread) => startThread(Serve, _ => End());
 
-    /// <summary>Closes the lane; its thread ends soon after.</summary>
+    /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
     public void Dispose() => _lane.Dispose();
 
     private void Serve()

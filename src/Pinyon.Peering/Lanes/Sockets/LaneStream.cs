@@ -2,34 +2,46 @@ using System.Net.Sockets;
 
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>A TCP connection that a thread of its own reads, blocking in the kernel.</summary>
+/// <summary>
+/// A TCP stream that is optimized for blocking reads on a dedicated thread, and spins briefly before it blocks.
+/// </summary>
 /// <remarks>
 /// <para>
-/// Sleeping and waking cost several times more than handling a reply that arrives within microseconds. So if the last
-/// wait was short, the thread polls for a while before it sleeps, unless the last polls found nothing. It yields
-/// between polls, at most half of the processors poll at once, and a lane that is rarely used sleeps immediately.
+/// Putting a thread to sleep and waking it costs several times more than handling a reply that arrives within
+/// microseconds. If the previous wait was short, the thread therefore polls the socket for a while before it sleeps,
+/// unless recent polling found nothing. The thread yields between polls, at most half of the processors poll at one
+/// time, and a rarely used connection sleeps immediately.
 /// </para>
 /// <para>
-/// TLS belongs on top of it: an <see cref="System.Net.Security.SslStream"/> reads this stream as a lane does, so the
-/// socket, and not what was decrypted already, is what gets polled.
+/// An <see cref="System.Net.Security.SslStream"/> must wrap this stream rather than the reverse, so that the socket is
+/// polled and not the decrypted data.
 /// </para>
 /// <para>
-/// Only what turns out to be no lane may be read asynchronously by the socket itself: from then on, everything that
-/// arrives wakes a second thread. Until that is known, <see cref="Signal"/> replaces the socket's own notification.
+/// After the first asynchronous read on a socket, all incoming data also wakes a second thread. Only HTTP/2 connections
+/// may therefore use the socket's asynchronous reads. Until a connection's protocol is known, asynchronous reads wait
+/// for <see cref="Signal"/> instead.
 /// </para>
 /// </remarks>
 internal sealed class LaneStream : Stream
 {
     private const int Nothing = -1;
 
-    /// <summary>How long a thread polls before it sleeps: enough for an encrypted request and its reply.</summary>
+    /// <summary>
+    /// How long a thread polls the socket before it sleeps, in timestamp ticks (100 µs). That is enough for the round
+    /// trip of an encrypted request.
+    /// </summary>
     private static readonly long PollTime = TimeProvider.System.TimestampFrequency / 10_000;
 
-    /// <summary>After a wait shorter than this, which includes waking, the thread polls the next time.</summary>
+    /// <summary>
+    /// If a read waited for less than this many timestamp ticks (200 µs), including the time to wake up, the next read
+    /// polls before it sleeps.
+    /// </summary>
     private static readonly long ShortWait = TimeProvider.System.TimestampFrequency / 5_000;
 
-    /// <summary>After so many polls that found nothing, only one of <see cref="RarePolls"/> short waits begins with
-    /// one.</summary>
+    /// <summary>
+    /// The number of consecutive unsuccessful polling attempts after which the stream backs off, and polls on only one
+    /// of every <see cref="RarePolls"/> eligible reads.
+    /// </summary>
     private const int MaxEmptyPolls = 4;
 
     private const int RarePolls = 16;
@@ -42,7 +54,8 @@ internal sealed class LaneStream : Stream
     private bool _polls;
     private int _emptyPolls;
 
-    /// <param name="socket">Connected.</param>
+    /// <summary>Wraps a socket and switches it to non-blocking mode.</summary>
+    /// <param name="socket">A connected socket, which is disposed with this stream.</param>
     public LaneStream(Socket socket)
     {
         _socket = socket;
@@ -50,7 +63,10 @@ internal sealed class LaneStream : Stream
         _socket.Blocking = false;
     }
 
-    /// <summary>Whether asynchronous reads wait for <see cref="Signal"/>, and not for the socket.</summary>
+    /// <summary>
+    /// Whether asynchronous reads wait for a call to <see cref="Signal"/> instead of using the socket's asynchronous
+    /// API.
+    /// </summary>
     public bool IsSignalled { get; set; }
 
     public override bool CanRead => true;
@@ -67,10 +83,10 @@ internal sealed class LaneStream : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Waits for bytes.</summary>
-    /// <returns>Their number; 0 if the other side has closed.</returns>
+    /// <summary>Blocks until data is available, and reads it into <paramref name="buffer"/>.</summary>
+    /// <returns>The number of bytes read, or zero if the other side has closed the connection.</returns>
     /// <exception cref="SocketException">The connection failed.</exception>
-    /// <exception cref="ObjectDisposedException">The connection was closed on this side.</exception>
+    /// <exception cref="ObjectDisposedException">This side has closed the connection.</exception>
     public override int Read(Span<byte> buffer)
     {
         int count = TryReceive(buffer);
@@ -109,10 +125,15 @@ internal sealed class LaneStream : Stream
         return count;
     }
 
-    /// <summary>Says that the socket is readable, or closed. A waiting read continues on this thread.</summary>
+    /// <summary>
+    /// Notifies a pending asynchronous read that the socket is readable or closed. The read continues on the current
+    /// thread.
+    /// </summary>
     public void Signal() => Interlocked.Exchange(ref _signal, null)?.TrySetResult();
 
-    /// <summary>Sends all bytes. Completes synchronously unless the other side is slow to read.</summary>
+    /// <summary>
+    /// Sends all bytes of <paramref name="buffer"/>. Completes synchronously unless the socket's send buffer is full.
+    /// </summary>
     public override async ValueTask WriteAsync(
         ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -145,7 +166,7 @@ internal sealed class LaneStream : Stream
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
-    /// <summary>Does nothing: whatever is written is sent at once.</summary>
+    /// <summary>Does nothing, because writes are not buffered.</summary>
     public override void Flush()
     {
     }

@@ -1,14 +1,20 @@
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>A thread that blocks on one lane. Flows no execution context; an exception ends the lane.</summary>
+/// <summary>
+/// Starts the dedicated background thread that reads one peer connection. The execution context does not flow to the
+/// thread, and an exception on it is passed to a callback.
+/// </summary>
 internal static class LaneThread
 {
-    /// <summary>Enough for parsing, look-ups and continuations; deeper recursion belongs on the thread pool.</summary>
+    /// <summary>
+    /// The thread's stack size in bytes. It is enough for parsing, cache lookups and continuations; deeply recursive
+    /// work belongs on the thread pool.
+    /// </summary>
     private const int StackBytes = 1 << 20;
 
     public static void Start(Action run, Action<Exception> onFault)
     {
-        var thread = new Thread(Run, StackBytes) { Name = "pinyon lane", IsBackground = true };
+        var thread = new Thread(Run, StackBytes) { Name = "pinyon peer", IsBackground = true };
         thread.UnsafeStart();
 
         void Run()

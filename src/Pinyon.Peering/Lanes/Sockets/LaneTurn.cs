@@ -1,15 +1,18 @@
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>One thread's turn at reading a lane: it reads, completes the calls, and reads again.</summary>
+/// <summary>
+/// The state of one thread's read loop on a client connection. The thread alternates between reading replies and
+/// running the callers' continuations inline.
+/// </summary>
 /// <remarks>
-/// Continuations of callers run here, one after another, on the thread that read the replies. Most ask for their next
-/// key at once, so requests that travelled together do so again, without a thread switch for each. But continuations
-/// can do anything. If together they take longer than a few thread switches, the rest goes to the thread pool. If one
-/// blocks, <see cref="LaneWatch"/> ends the turn and another thread reads on, so that it does not delay other callers.
+/// Most continuations immediately send their next request, so running them inline lets requests stay batched and avoids
+/// a thread switch for each. However, a continuation can run arbitrary code. If a batch takes longer than a few thread
+/// switches would, the remaining continuations move to the thread pool. If a continuation blocks,
+/// <see cref="LaneWatch"/> abandons this loop and starts a new reading thread, so that other callers are not delayed.
 /// </remarks>
 /// <param name="watch">Detects a continuation that blocks.</param>
-/// <param name="readOn">Starts another thread that reads on.</param>
-/// <param name="time">Limits continuations to 500 µs on the reading thread after each read.</param>
+/// <param name="readOn">Starts a replacement reading thread.</param>
+/// <param name="time">The clock that limits inline continuations to 500 µs after each read.</param>
 internal sealed class LaneTurn(LaneWatch watch, Action readOn, TimeProvider time)
 {
     private const long Reading = 0;
@@ -19,19 +22,29 @@ internal sealed class LaneTurn(LaneWatch watch, Action readOn, TimeProvider time
     private LaneHandover _handover = new();
     private long _state = Reading;
 
-    /// <summary>The number of hand-overs so far; shows <see cref="LaneWatch"/> that the lane is in use.</summary>
+    /// <summary>
+    /// The number of batches that this loop has started to complete. <see cref="LaneWatch"/> uses it to detect whether
+    /// the connection is active.
+    /// </summary>
     public long Count { get; private set; }
 
-    /// <summary>Adds a call whose reply was read. A blocked caller is woken at once: the pool may have no thread
-    /// for it.</summary>
+    /// <summary>
+    /// Adds a request whose reply has arrived to the current batch. A synchronous caller's request is completed
+    /// immediately instead, because the thread pool may have no free thread to wake that caller.
+    /// </summary>
     public void Add(LaneCall call)
     {
         if (call.IsBlocking) call.Complete();
         else _handover.Add(call);
     }
 
-    /// <summary>Completes the added calls.</summary>
-    /// <returns>Whether it is still this thread's turn.</returns>
+    /// <summary>
+    /// Completes the requests of the current batch inline, and moves the rest to the thread pool if that takes longer
+    /// than 500 µs.
+    /// </summary>
+    /// <returns>
+    /// False if the watchdog has replaced this thread in the meantime, in which case the thread must stop reading.
+    /// </returns>
     public bool HandOver()
     {
         if (!_handover.HasMore)
@@ -67,11 +80,15 @@ internal sealed class LaneTurn(LaneWatch watch, Action readOn, TimeProvider time
         return true;
     }
 
-    /// <summary>Starts another reader if this thread has been completing calls since before a moment.</summary>
+    /// <summary>
+    /// Starts a replacement reading thread if this loop has been running the continuations of one batch since the
+    /// timestamp <paramref name="moment"/> or earlier.
+    /// </summary>
     public void EndIfHeldUp(long moment)
     {
         long state = Interlocked.Read(ref _state);
-        if (state is Reading or Over || state > moment || Interlocked.CompareExchange(ref _state, Over, state) != state)
+        bool isBlocked = state is not (Reading or Over) && state <= moment;
+        if (!isBlocked || Interlocked.CompareExchange(ref _state, Over, state) != state)
         {
             return;
         }
@@ -80,7 +97,9 @@ internal sealed class LaneTurn(LaneWatch watch, Action readOn, TimeProvider time
         readOn();
     }
 
-    /// <summary>Ends the turn. Calls whose replies were read before the lane broke still complete.</summary>
+    /// <summary>
+    /// Ends the read loop. Requests whose replies have already been read are completed on the thread pool.
+    /// </summary>
     public void End() => GiveAway(_handover);
 
     private static void GiveAway(LaneHandover handover)

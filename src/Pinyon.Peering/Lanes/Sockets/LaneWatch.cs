@@ -2,21 +2,27 @@ using System.Collections.Concurrent;
 
 namespace Pinyon.Peering.Lanes.Sockets;
 
-/// <summary>Checks every 2 ms whether a continuation blocks the thread that reads a lane.</summary>
+/// <summary>
+/// Checks every 2 ms whether a caller's continuation is blocking the reading thread of a peer connection, and has that
+/// thread replaced if so.
+/// </summary>
 /// <remarks>
-/// Has a thread of its own, because the thread pool may be what is blocked. Sleeps while no lane completes calls.
+/// The watchdog uses a dedicated thread, because the thread pool may be exhausted. It sleeps while no connection is
+/// completing requests.
 /// </remarks>
-/// <param name="time">The clock of the turns.</param>
+/// <param name="time">The clock that the read loops use for their timestamps.</param>
 internal sealed class LaneWatch(TimeProvider time) : IDisposable
 {
-    /// <summary>After this many checks in a row without activity the thread sleeps.</summary>
+    /// <summary>
+    /// The number of consecutive checks without activity after which the watchdog sleeps until it is woken.
+    /// </summary>
     private const int IdleChecks = 100;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
 
     private readonly ConcurrentDictionary<LaneTurn, long> _turns = [];
 
-    // Never disposed: a turn may wake the watch at any time.
+    // Never disposed, because a read loop may signal the event at any time.
     private readonly AutoResetEvent _waking = new(initialState: false);
     private readonly Lock _starting = new();
     private int _isAsleep;
@@ -27,8 +33,8 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
     {
         lock (_starting)
         {
-            if (!_isStarted) new Thread(Run) { Name = "pinyon lane watch", IsBackground = true }.UnsafeStart();
-            _isStarted = true;   // stays false if the thread cannot start
+            if (!_isStarted) new Thread(Run) { Name = "pinyon watchdog", IsBackground = true }.UnsafeStart();
+            _isStarted = true; // Not reached if starting the thread throws, so the next call tries again.
         }
 
         _turns.TryAdd(turn, 0);
@@ -36,7 +42,7 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
 
     public void Remove(LaneTurn turn) => _turns.TryRemove(turn, out _);
 
-    /// <summary>Called when a turn begins to complete calls.</summary>
+    /// <summary>Wakes the watchdog if it is sleeping. Called when a read loop starts to run continuations.</summary>
     public void Wake()
     {
         if (Volatile.Read(ref _isAsleep) == 1 && Interlocked.Exchange(ref _isAsleep, 0) == 1)
@@ -45,7 +51,7 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
         }
     }
 
-    /// <summary>Ends the thread. Only when no lane is left.</summary>
+    /// <summary>Stops the watchdog thread. Call this only after all connections have closed.</summary>
     public void Dispose()
     {
         _isOver = true;
@@ -64,7 +70,8 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
                 continue;
             }
 
-            // A turn that begins after this line wakes the thread; one that began before is seen by the check below.
+            // Set the flag before the final check. A read loop that becomes active after this line wakes the watchdog,
+            // and one that became active earlier is seen by the check.
             Interlocked.Exchange(ref _isAsleep, 1);
             if (CheckOnce())
             {
@@ -79,7 +86,8 @@ internal sealed class LaneWatch(TimeProvider time) : IDisposable
         }
     }
 
-    /// <returns>Whether any turn was active since the last check.</returns>
+    /// <summary>Replaces every reading thread that has been running continuations for more than 1 ms.</summary>
+    /// <returns>True if any read loop has been active since the previous check.</returns>
     private bool CheckOnce()
     {
         long moment = time.GetTimestamp() - (time.TimestampFrequency / 1_000);
