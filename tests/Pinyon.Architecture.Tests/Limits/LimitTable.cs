@@ -22,17 +22,17 @@ internal static class LimitTable
         {
             Resource = "Connections that have not shown yet what they are",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed",
-            Time = "{PeerDoor.ArrivalTime}",
+            Time = "{PeerListener.HandshakeTimeout}",
             WhenFull = "The oldest is closed; a member shows it at once",
             Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
         {
-            Resource = "Lanes, each with a thread and a stack of {LaneThread.StackBytes:bytes}",
+            Resource = "Lanes, each with a thread and a stack of {ConnectionThread.StackBytes:bytes}",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed; "
                 + "1/8 of them for strangers",
-            Time = "{LaneService.HelloTime} for the hello",
+            Time = "{ServerConnection.HandshakeTimeout} for the hello",
             WhenFull = "The oldest is closed, a stranger's before a member's",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
@@ -49,8 +49,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Calls on one of them",
-            Bound = "{CallPlaces.MostOfOne}",
-            Time = "{CallLimits.StepTime} until it sends something, {BulkService.MaxCallTime} in all",
+            Bound = "{BulkCallLimiter.MaxCallsPerConnection}",
+            Time = "{BulkCallTimeouts.ProgressTimeout} until it sends something, {BulkService.MaxCallTimeout} in all",
             WhenFull = "The member waits with the next call",
             Test = "BulkServiceTests.Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline",
         },
@@ -64,7 +64,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Calls on one of them that are cancelled before anything of their message came",
-            Bound = "{CancelledCalls.Most} more than are carried out",
+            Bound = "{RapidResetGuard.MaxExcessResets} more than are carried out",
             WhenFull = "The connection is closed",
             Shown = ["node.peerPort.closed"],
             Test = "HostileKindsTests.Member_ThatCancelsItsCallsAtOnce_LosesItsConnection",
@@ -106,7 +106,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Virtual nodes of the ring, 8 bytes each",
-            Bound = "{SlotTable.MostVirtualNodes}",
+            Bound = "{SlotTable.MaxVirtualNodes}",
             WhenFull = "Each member gets fewer",
             Test = "SlotTableTests.Table_OfManyHeavyMembers_TakesBoundedMemory",
         },
@@ -130,8 +130,9 @@ internal static class LimitTable
         new()
         {
             Resource = "Messages by a lane of their own, to whatever address others name",
-            Bound = "{GossipClient.MaxSends}; {GossipClient.MaxToStrangers} to nodes that are no members",
-            Time = "{GossipClient.SendTime}",
+            Bound = "{GossipClient.MaxConcurrentSends}; {GossipClient.MaxSendsToUnknownMembers} "
+                + "to nodes that are no members",
+            Time = "{GossipClient.SendTimeout}",
             WhenFull = "The next one is not sent",
             Test = "GossipOverThePortTests.Send_ToMoreThanMayBeAtOnce_LeavesOutStrangersFirst",
         },
@@ -142,7 +143,7 @@ internal static class LimitTable
         new()
         {
             Resource = "A frame of a lane",
-            Bound = "{LaneFrame.MaxSize:bytes}",
+            Bound = "{FrameHeader.MaxFrameSize:bytes}",
             WhenFull = "The lane is closed",
             Shown = ["node.peerPort.closed"],
             Test = "LaneInputTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
@@ -150,8 +151,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Requests of a lane that wait at the owner",
-            Bound = "{LanePlaces.MaxLoads} loads, {LanePlaces.MaxUrgent} revocations and the like, "
-                + "{LanePlaces.MaxOthers} others",
+            Bound = "{PeerRequestLimiter.MaxLoads} loads, {PeerRequestLimiter.MaxUrgent} revocations and the like, "
+                + "{PeerRequestLimiter.MaxOthers} others",
             Time = "The request's deadline",
             WhenFull = "The next one of its kind fails as busy",
             Shown = ["node.peerPort.refused"],
@@ -169,8 +170,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Replies that the other side of a lane does not read",
-            Bound = "{LaneService.MaxUnread:bytes}, and as much again of short ones",
-            Time = "{LaneOutput.PieceTime} for each {LaneOutput.Piece:bytes}",
+            Bound = "{ServerConnection.MaxUnreadBytes:bytes}, and as much again of short ones",
+            Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",
             WhenFull = "Longer ones are parked; then the lane is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
@@ -178,7 +179,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Frames that came in part, and replies not read, of all lanes together",
-            Bound = "{LaneMemory.MaxBytes:bytes}",
+            Bound = "{ConnectionMemoryLimiter.MaxBytes:bytes}",
             WhenFull = "The lane that has most of it is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Clients_WithFramesThatComeInPart_LoseThoseThatHoldMost",
@@ -186,8 +187,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Parked replies: too long for a lane, and not fetched yet",
-            Bound = "{ParkedReplies.MaxCount}",
-            Time = "{ParkedReplies.Life}",
+            Bound = "{DeferredReplyStore.MaxCount}",
+            Time = "{DeferredReplyStore.FetchTimeout}",
             WhenFull = "The lane that has most of them loses its oldest one, or its next one",
             Shown = ["node.peerPort.deferredReplies"],
             Test = "ParkedRepliesTests.Park_WithoutAPlace_TakesItFromTheLaneThatHasMost",
@@ -195,7 +196,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Calls to one member that are not answered yet",
-            Bound = "{LaneCalls.MaxOpen}",
+            Bound = "{PendingRequests.MaxCount}",
             Time = "{--request-timeout}",
             WhenFull = "The next one fails as busy",
             Shown = ["node.peerErrors"],
@@ -204,7 +205,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Requests that a member does not read",
-            Bound = "{LaneClient.MaxBacklog:bytes}",
+            Bound = "{ClientConnection.MaxQueuedBytes:bytes}",
             Time = "{--request-timeout}",
             WhenFull = "The next one fails as busy",
             Shown = ["node.peerErrors"],
@@ -218,16 +219,16 @@ internal static class LimitTable
         {
             Resource = "A message between members",
             Bound = "{PeeringOptions.MaxMessageBytes:bytes}",
-            Time = "{CallLimits.StepTime} for each {CallLimits.Step:bytes}",
+            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
             Shown = ["node.peerErrors"],
             Test = "PeerTransportTests.Ask_RequestTooLarge_IsTooLargeAndReplyTooLargeIsBroken",
         },
         new()
         {
-            Resource = "Messages above {MessageBudget.Free:bytes} in memory",
+            Resource = "Messages above {MessageBudget.MaxUncountedBytes:bytes} in memory",
             Bound = "{--max-in-flight}, a quarter each for requests and replies, sent and taken",
-            Time = "The request's deadline, or {MessageBudget.LongestStand} without progress while others wait",
+            Time = "The request's deadline, or {MessageBudget.StallTimeout} without progress while others wait",
             WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
             Shown =
             [
@@ -256,7 +257,8 @@ internal static class LimitTable
         {
             Resource = "Long values that are being received",
             Bound = "1/{SharedParts.LargeShare} of the group's memory",
-            Time = "{CallLimits.StepTime} for each {CallLimits.Step:bytes}; while others wait {LongWrites.Grace}, "
+            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; "
+                + "while others wait {LongWrites.Grace}, "
                 + "and 1 s for each {LongWrites.SlowestRate:bytes} that has come",
             WhenFull = "The next write waits for its turn, and fails with 503 at its deadline",
             Test = "LongValueTests.Set_WhileASlowOneHasTheRoom_TakesItFromThatOne",

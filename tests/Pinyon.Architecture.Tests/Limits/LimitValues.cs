@@ -8,7 +8,7 @@ namespace Pinyon.Architecture.Tests.Limits;
 /// <remarks>
 /// <code>
 ///   {PeerServer.MaxCalls}        a constant, a static field, or the default of an option
-///   {LaneFrame.MaxLength:bytes}  a number of bytes; :ms a number of milliseconds
+///   {FrameHeader.MaxMessageLength:bytes}  a number of bytes; :ms a number of milliseconds
 ///   {--max-body}                 a setting and its default
 /// </code>
 /// </remarks>

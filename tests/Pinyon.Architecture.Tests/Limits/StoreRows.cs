@@ -32,8 +32,8 @@ internal static class StoreRows
         new()
         {
             Resource = "Pool threads that are added for blocked callers of synchronous methods",
-            Bound = "{SpareThread.Most}, within the pool's maximum",
-            Time = "The time limit of the call, and {BlockingCall.Margin}",
+            Bound = "{SpareThread.MaxSpareThreads}, within the pool's maximum",
+            Time = "The time limit of the call, and {BlockingCall.TimeoutMargin}",
             WhenFull = "The pool grows at its own pace",
             Test = "StarvedPoolTests.SpareThreads_MoreThanTheLimit_RaiseTheMinimumNoFurther",
         },
