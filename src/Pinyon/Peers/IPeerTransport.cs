@@ -6,7 +6,6 @@ namespace Pinyon.Peers;
 /// Carries requests between cluster members. The implementation for real networks is <c>PeerTransport</c> in
 /// Pinyon.Peering.
 /// </summary>
-/// <remarks>The interface's members are internal because the messages change with the protocol version.</remarks>
 internal interface IPeerTransport
 {
     /// <summary>
