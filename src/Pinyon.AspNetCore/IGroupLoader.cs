@@ -1,10 +1,12 @@
 namespace Pinyon;
 
-/// <summary>A service that gets the values of a group's missing keys; <see cref="Loader"/> says how it is called.
+/// <summary>
+/// A service that loads the values of keys that are missing from a cache group. See <see cref="Loader"/> for when and
+/// how it is called.
 /// </summary>
 /// <remarks>
-/// Each load gets its own scope, so a loader may take scoped services, such as a database context, in its constructor.
-/// A loader that was registered as a singleton stays one.
+/// Each load runs in its own dependency injection scope, so a loader can take scoped services, such as a database
+/// context, in its constructor. A loader that was registered as a singleton remains a singleton.
 /// </remarks>
 public interface IGroupLoader
 {

@@ -8,7 +8,9 @@ using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon;
 
-/// <summary>A node among the services of an application, to be configured further.</summary>
+/// <summary>
+/// Configures a Pinyon node that is registered in an application's services. Returned by <c>AddPinyon</c>.
+/// </summary>
 public sealed class PinyonBuilder
 {
     internal PinyonBuilder(IServiceCollection services, string? key)
@@ -18,15 +20,22 @@ public sealed class PinyonBuilder
         Options = services.AddOptions<PinyonOptions>(key ?? Microsoft.Extensions.Options.Options.DefaultName);
     }
 
-    /// <summary>The application's services.</summary>
+    /// <summary>The service collection in which the node is registered.</summary>
     public IServiceCollection Services { get; }
 
-    /// <summary>The key of the node's services, if the application has several nodes; null = the only one.</summary>
+    /// <summary>
+    /// The service key under which the node is registered in an application with several nodes, or null for the default
+    /// node.
+    /// </summary>
     public string? Key { get; }
 
     internal OptionsBuilder<PinyonOptions> Options { get; }
 
-    /// <summary>Configures the node; what was configured before is there already.</summary>
+    /// <summary>
+    /// Registers a callback that modifies the node's options. The callback sees the changes of all earlier callbacks.
+    /// </summary>
+    /// <param name="configure">Modifies the options.</param>
+    /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder Configure(Action<PinyonOptions> configure)
     {
         Options.Configure(configure);
@@ -34,8 +43,11 @@ public sealed class PinyonBuilder
     }
 
     /// <summary>
-    /// Reads a section of the configuration when all code has had its say: what it names wins over what code sets.
+    /// Binds the node's options to a configuration section. The section is applied after all <c>Configure</c>
+    /// callbacks, so its settings override those made in code.
     /// </summary>
+    /// <param name="section">The configuration section to read.</param>
+    /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder Bind(IConfiguration section)
     {
         ArgumentNullException.ThrowIfNull(section);
@@ -44,19 +56,31 @@ public sealed class PinyonBuilder
         return this;
     }
 
-    /// <summary>Adds a group of plain keys and values, or changes one that is there.</summary>
-    /// <param name="name">Its name, which is also the key of the service <see cref="Group"/>.</param>
-    /// <param name="configure">What differs from the defaults.</param>
+    /// <summary>
+    /// Adds a cache group without a loader, or changes the options of an existing group with the same name.
+    /// </summary>
+    /// <param name="name">
+    /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
+    /// </param>
+    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder AddGroup(string name, Action<GroupOptions>? configure = null)
     {
         Options.Configure(options => options.AddGroup(name, configure));
         return this;
     }
 
-    /// <summary>Adds a group whose missing keys a service loads.</summary>
-    /// <typeparam name="TLoader">The service; it is registered as scoped unless it is registered already.</typeparam>
-    /// <param name="name">Its name, which is also the key of the service <see cref="Group"/>.</param>
-    /// <param name="configure">What differs from the defaults.</param>
+    /// <summary>
+    /// Adds a read-through cache group, whose missing keys are loaded by a <typeparamref name="TLoader"/> service.
+    /// </summary>
+    /// <typeparam name="TLoader">
+    /// The loader. It is registered as a scoped service unless it is already registered.
+    /// </typeparam>
+    /// <param name="name">
+    /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
+    /// </param>
+    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder AddGroup<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
         string name, Action<GroupOptions>? configure = null)

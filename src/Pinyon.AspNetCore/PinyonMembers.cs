@@ -2,35 +2,54 @@ using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon;
 
-/// <summary>Says in one line where the members come from.</summary>
-/// <remarks>An address that cannot be read is reported with all other faults when the host starts.</remarks>
+/// <summary>
+/// Extension methods for <see cref="PinyonBuilder"/> that choose how a node discovers the other members of its cluster.
+/// </summary>
+/// <remarks>Invalid addresses are reported together with all other validation errors when the host starts.</remarks>
 public static class PinyonMembers
 {
-    /// <summary>Lists all members, this node among them; the list is the same everywhere.</summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="members">Each as <c>NAME=HOST:PORT</c>.</param>
+    /// <summary>
+    /// Configures a fixed member list. The list must include this node, and must be the same on every node.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="members">All members of the cluster, each in the form <c>NAME=HOST:PORT</c>.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder UseStatic(this PinyonBuilder builder, params IEnumerable<string> members) =>
         Use(builder, nameof(UseStatic), members, AddMember);
 
-    /// <summary>Takes the members from the addresses of a DNS name, such as a headless service of Kubernetes.</summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="name"><c>HOST:PORT</c>, with the port at which all members listen for each other.</param>
+    /// <summary>
+    /// Discovers members by resolving a DNS name, such as that of a Kubernetes headless service. Each IP address of the
+    /// name is one member.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The DNS name and the peer port that all members use, in the form <c>HOST:PORT</c>.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder UseDns(this PinyonBuilder builder, string name) =>
         Use(builder, nameof(UseDns), [name], static (options, text) =>
             MemberAddresses.Read(text, address => options.Dns = address));
 
-    /// <summary>Finds the members by gossip.</summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="seeds">Each as <c>HOST:PORT</c>. One that lives is enough, and this node may be among them.</param>
+    /// <summary>Discovers members through the gossip protocol, starting from a list of seed nodes.</summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="seeds">
+    /// The peer addresses of the seed nodes, each in the form <c>HOST:PORT</c>. One reachable seed is enough. The list
+    /// may include this node.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder UseGossip(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
         Use(builder, nameof(UseGossip), seeds, AddSeed);
 
     /// <summary>
-    /// Joins a cluster as a member that owns no keys. It keeps copies under leases, and no entry moves when it starts
-    /// or ends. The cluster's members must gossip, and have the groups of this application.
+    /// Joins an existing cluster as a lite member, which stores no slots. A lite member can use a near cache, and no
+    /// entries migrate when it starts or stops.
     /// </summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="seeds">Members of the cluster, each as <c>HOST:PORT</c>. One that lives is enough.</param>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="seeds">
+    /// The peer addresses of some cluster members, each in the form <c>HOST:PORT</c>. One reachable member is enough.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <remarks>
+    /// The cluster must use gossip, and its members must have all cache groups that this application uses.
+    /// </remarks>
     public static PinyonBuilder UseCluster(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
         Use(builder, nameof(UseCluster), seeds, AddSeed).Configure(static options => options.Weight = 0);
 

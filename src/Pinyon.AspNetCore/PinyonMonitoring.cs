@@ -13,15 +13,24 @@ using Pinyon.AspNetCore.Monitoring;
 
 namespace Pinyon;
 
-/// <summary>Health, metrics and the dashboard of a node. None of them does any work until it is asked.</summary>
+/// <summary>
+/// Extension methods that add a node's health check, and map its health probes, Prometheus metrics and dashboard. None
+/// of these does any work until it receives a request.
+/// </summary>
 public static class PinyonMonitoring
 {
     private static readonly string[] ReadMethods = [HttpMethods.Get, HttpMethods.Head];
 
-    /// <summary>Adds the health check <c>pinyon</c> (<c>pinyon/KEY</c> for a keyed node), tagged <c>ready</c>.
+    /// <summary>
+    /// Registers a health check for the node, with the tag <c>ready</c>. The check is named <c>pinyon</c>, or
+    /// <c>pinyon/KEY</c> for a keyed node.
     /// </summary>
-    /// <remarks>It is unhealthy while the node joins or drains, and degraded while a member cannot be reached or has
-    /// another list of members.</remarks>
+    /// <param name="builder">The builder of the node.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <remarks>
+    /// The check is unhealthy while the node is joining or draining. It is degraded while another member is unreachable
+    /// or uses a different member list.
+    /// </remarks>
     public static PinyonBuilder AddHealthCheck(this PinyonBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -32,12 +41,15 @@ public static class PinyonMonitoring
         return builder;
     }
 
-    /// <summary>Maps two probes: <c>live</c> always answers 200, <c>ready</c> 503 while the node joins or drains.
+    /// <summary>
+    /// Maps a liveness probe and a readiness probe. <c>PREFIX/live</c> always responds with 200. <c>PREFIX/ready</c>
+    /// responds with 503 while the node is joining or draining, and with 200 otherwise.
     /// </summary>
-    /// <param name="endpoints">The application.</param>
-    /// <param name="prefix">The path below which they are.</param>
-    /// <param name="key">The node's key, if there are several.</param>
-    /// <exception cref="InvalidOperationException">There is no such node.</exception>
+    /// <param name="endpoints">The application's route builder.</param>
+    /// <param name="prefix">The path under which both probes are mapped.</param>
+    /// <param name="key">The node's service key, or null for the default node.</param>
+    /// <returns>A builder for adding conventions to both endpoints.</returns>
+    /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
     public static IEndpointConventionBuilder MapPinyonHealth(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string prefix = "/healthz", string? key = null)
     {
@@ -47,9 +59,16 @@ public static class PinyonMonitoring
         return probes;
     }
 
-    /// <summary>Maps the metrics of the application's nodes, in the text format of Prometheus.</summary>
-    /// <remarks>Requests are timed from the first scrape on. An application that uses OpenTelemetry adds the meter
-    /// <c>Pinyon</c> there instead, and gets the same names.</remarks>
+    /// <summary>
+    /// Maps an endpoint that serves the metrics of all nodes of the application in the Prometheus text format.
+    /// </summary>
+    /// <param name="endpoints">The application's route builder.</param>
+    /// <param name="pattern">The path of the endpoint.</param>
+    /// <returns>A builder for adding conventions to the endpoint.</returns>
+    /// <remarks>
+    /// Request durations are measured only after the first scrape. An application that uses OpenTelemetry can add the
+    /// meter <c>Pinyon</c> there instead, and gets the same metric names.
+    /// </remarks>
     public static IEndpointConventionBuilder MapPinyonMetrics(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/metrics")
     {
@@ -62,15 +81,27 @@ public static class PinyonMonitoring
         return endpoints.MapMethods(pattern, ReadMethods, page.AnswerAsync);
     }
 
-    /// <summary>Maps the dashboard: members and slots, traffic, memory, hot keys, and one key explained.</summary>
-    /// <remarks>It shows keys, but never values. It answers 403 until you call <c>RequireAuthorization</c> or
-    /// <c>AllowAnonymous</c> on the result, except in Development for clients on the same machine.</remarks>
-    /// <param name="endpoints">The application.</param>
-    /// <param name="prefix">Its path.</param>
-    /// <param name="removePolicy">The authorization policy of users who may remove a key; null: it is read-only.
+    /// <summary>
+    /// Maps the web dashboard, which shows members, slots, traffic, memory, hot keys and the state of individual keys.
+    /// </summary>
+    /// <param name="endpoints">The application's route builder.</param>
+    /// <param name="prefix">The path of the dashboard.</param>
+    /// <param name="removePolicy">
+    /// The name of the authorization policy that a user must satisfy to remove keys, or null to make the dashboard
+    /// read-only.
     /// </param>
-    /// <param name="key">The node's key, if there are several.</param>
-    /// <exception cref="InvalidOperationException">There is no such node.</exception>
+    /// <param name="key">The node's service key, or null for the default node.</param>
+    /// <returns>A builder for adding conventions, such as authorization, to the dashboard's endpoints.</returns>
+    /// <remarks>
+    /// The dashboard shows keys but never values. It responds with 403 until you call <c>RequireAuthorization</c> or
+    /// <c>AllowAnonymous</c> on the result, except to clients on the same machine in the Development environment.
+    /// </remarks>
+    /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
+    /// <example>
+    /// <code>
+    /// app.MapPinyonDashboard().RequireAuthorization("operators");
+    /// </code>
+    /// </example>
     public static IEndpointConventionBuilder MapPinyonDashboard(
         this IEndpointRouteBuilder endpoints,
         [StringSyntax("Route")] string prefix = "/ui",

@@ -9,14 +9,33 @@ using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon;
 
-/// <summary>Adds caches of objects to a node: <see cref="HybridCache"/>, typed groups, and their serializers.</summary>
+/// <summary>
+/// Extension methods for <see cref="PinyonBuilder"/> that add object caches (<see cref="HybridCache"/> and typed
+/// groups) and their serializers.
+/// </summary>
 public static class PinyonObjects
 {
     private const string HybridGroup = "hybrid";
 
-    /// <summary>Makes the cluster the application's <see cref="HybridCache"/>, in the group <c>hybrid</c>.</summary>
-    /// <remarks>It replaces one that was added before, and does not read that one's options. A node with a key adds it
-    /// by that key.</remarks>
+    /// <summary>
+    /// Registers a <see cref="HybridCache"/> that uses the cluster as its distributed (L2) cache. Entries are stored in
+    /// the cache group <c>hybrid</c>.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="configure">Modifies the cache's options.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <remarks>
+    /// This replaces any <see cref="HybridCache"/> that was registered earlier, and ignores that cache's options. For a
+    /// keyed node, the cache is registered under the node's service key.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// builder.AddPinyon().AddHybridCache();
+    ///
+    /// app.MapGet("/products/{id}", (int id, HybridCache cache) =>
+    ///     cache.GetOrCreateAsync($"product:{id}", token => LoadProductAsync(id, token)));
+    /// </code>
+    /// </example>
     public static PinyonBuilder AddHybridCache(
         this PinyonBuilder builder, Action<PinyonHybridCacheOptions>? configure = null)
     {
@@ -24,10 +43,17 @@ public static class PinyonObjects
         return AddCache(builder, builder.Key, HybridGroup, configure);
     }
 
-    /// <summary>Adds a <see cref="HybridCache"/> as a keyed service, with entries and tags of its own.</summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="serviceKey">The key. As text it names the cache's options, and its group <c>hybrid-KEY</c>.</param>
-    /// <param name="configure">What differs from the defaults.</param>
+    /// <summary>
+    /// Registers an additional <see cref="HybridCache"/> as a keyed service. Its entries and tags are separate from
+    /// those of other caches.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="serviceKey">
+    /// The service key of the cache. Its string form is also the name of the cache's options, and forms the name of the
+    /// cache group, <c>hybrid-KEY</c>.
+    /// </param>
+    /// <param name="configure">Modifies the cache's options.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddKeyedHybridCache(
         this PinyonBuilder builder, object serviceKey, Action<PinyonHybridCacheOptions>? configure = null)
     {
@@ -37,8 +63,15 @@ public static class PinyonObjects
         return AddCache(builder, serviceKey, $"{HybridGroup}-{name}", configure);
     }
 
-    /// <summary>Adds a group of objects: the service <see cref="TypedGroup{T}"/>, by its name as key, and without a key
-    /// for the first group of that type.</summary>
+    /// <summary>
+    /// Adds a cache group of objects, and registers a <see cref="TypedGroup{T}"/> for it with the group's name as the
+    /// service key. The first group of each type can also be injected without a key.
+    /// </summary>
+    /// <typeparam name="T">The type of the cached objects.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name.</param>
+    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<T>(
         this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
         where T : class
@@ -52,7 +85,18 @@ public static class PinyonObjects
         return builder.AddGroup(name, configure);
     }
 
-    /// <summary>Same, and the owner of a missing key loads it with a service, scoped unless it is registered.</summary>
+    /// <summary>
+    /// Adds a read-through cache group of objects, and registers a <see cref="TypedGroup{T}"/> for it. When a key is
+    /// missing, the node that owns the key loads it with a <typeparamref name="TLoader"/> service.
+    /// </summary>
+    /// <typeparam name="T">The type of the cached objects.</typeparam>
+    /// <typeparam name="TLoader">
+    /// The loader. It is registered as a scoped service unless it is already registered.
+    /// </typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also the service key of the <see cref="TypedGroup{T}"/>.</param>
+    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<
         T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
         this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
@@ -63,9 +107,15 @@ public static class PinyonObjects
         return builder.AddGroup<SerializingLoader<T, TLoader>>(name, configure);
     }
 
-    /// <summary>Describes types for JSON without reflection, which trimming and native AOT need.</summary>
-    /// <param name="builder">The node.</param>
-    /// <param name="context">A source-generated context; its own options apply to its types.</param>
+    /// <summary>
+    /// Registers a source-generated JSON context for serializing cached objects without reflection. Trimmed and native
+    /// AOT applications need one.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="context">
+    /// The source-generated context. The types that it describes are serialized with the context's own options.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddJsonContext(this PinyonBuilder builder, JsonSerializerContext context)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -73,7 +123,13 @@ public static class PinyonObjects
         return builder;
     }
 
-    /// <summary>Serializes one type with this, in all caches of the application, and not as JSON.</summary>
+    /// <summary>
+    /// Registers a custom serializer that all caches of the application use for one type instead of JSON.
+    /// </summary>
+    /// <typeparam name="T">The type that the serializer handles.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="serializer">The serializer.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddSerializer<T>(this PinyonBuilder builder, IHybridCacheSerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -81,7 +137,13 @@ public static class PinyonObjects
         return builder;
     }
 
-    /// <summary>Same, for all types that a factory accepts. The one that was added last is asked first.</summary>
+    /// <summary>
+    /// Registers a factory of custom serializers, which all caches of the application use instead of JSON for the types
+    /// that the factory supports. The factory that was added last is tried first.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="factory">The serializer factory.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddSerializerFactory(this PinyonBuilder builder, IHybridCacheSerializerFactory factory)
     {
         ArgumentNullException.ThrowIfNull(builder);

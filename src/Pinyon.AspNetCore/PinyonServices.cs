@@ -8,26 +8,43 @@ using Pinyon.Peering;
 
 namespace Pinyon;
 
-/// <summary>Makes nodes services of an application.</summary>
+/// <summary>Extension methods that register a Pinyon node in an application's services.</summary>
 public static class PinyonServices
 {
-    /// <summary>The section of an application's configuration that describes its node.</summary>
+    /// <summary>The name of the configuration section from which a node reads its options.</summary>
     public const string Section = "Pinyon";
 
-    /// <summary>Adds a node, configured by the section <c>Pinyon</c> of the application's configuration.</summary>
-    /// <remarks>It is created when the host starts and lives until the host has stopped.</remarks>
-    /// <param name="host">The application, with or without a web server.</param>
-    /// <param name="configure">What differs from the defaults; the configuration wins over it.</param>
+    /// <summary>
+    /// Adds a Pinyon node to the application, and binds its options to the configuration section <c>Pinyon</c>.
+    /// </summary>
+    /// <param name="host">The builder of a web application or a worker service.</param>
+    /// <param name="configure">
+    /// Modifies the node's options. Settings in the configuration override those made here.
+    /// </param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    /// <remarks>The node is created when the host starts, and runs until the host has stopped.</remarks>
+    /// <example>
+    /// <code>
+    /// var builder = WebApplication.CreateBuilder(args);
+    /// builder.AddPinyon().AddHybridCache();
+    /// </code>
+    /// </example>
     public static PinyonBuilder AddPinyon(this IHostApplicationBuilder host, Action<PinyonOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(host);
         return host.Services.AddPinyon(configure ?? (_ => { })).Bind(host.Configuration.GetSection(Section));
     }
 
-    /// <summary>Adds one of several nodes, configured by the section <c>Pinyon:Caches:KEY</c>.</summary>
-    /// <param name="host">The application, with or without a web server.</param>
-    /// <param name="key">The key of the node's services.</param>
-    /// <param name="configure">What differs from the defaults; the configuration wins over it.</param>
+    /// <summary>
+    /// Adds a keyed Pinyon node to an application with several nodes, and binds its options to the configuration
+    /// section <c>Pinyon:Caches:KEY</c>.
+    /// </summary>
+    /// <param name="host">The builder of a web application or a worker service.</param>
+    /// <param name="key">The service key under which the node's services are registered.</param>
+    /// <param name="configure">
+    /// Modifies the node's options. Settings in the configuration override those made here.
+    /// </param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
     public static PinyonBuilder AddPinyon(
         this IHostApplicationBuilder host, string key, Action<PinyonOptions>? configure = null)
     {
@@ -36,19 +53,28 @@ public static class PinyonServices
             .Bind(host.Configuration.GetSection($"{Section}:{PinyonSection.CachesKey}:{key}"));
     }
 
-    /// <summary>Adds the application's node: the services <see cref="PinyonNode"/>, and <see cref="Group"/> by its
-    /// name as key.</summary>
-    /// <remarks>It reads no configuration unless you call <see cref="PinyonBuilder.Bind"/>.</remarks>
+    /// <summary>
+    /// Adds a Pinyon node that is configured in code. Registers <see cref="PinyonNode"/>, and each <see cref="Group"/>
+    /// with its name as the service key.
+    /// </summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="configure">Modifies the node's options.</param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    /// <remarks>
+    /// This overload does not read the application's configuration unless you call <see cref="PinyonBuilder.Bind"/>.
+    /// </remarks>
     public static PinyonBuilder AddPinyon(this IServiceCollection services, Action<PinyonOptions> configure) =>
         Add(services, key: null, configure);
 
     /// <summary>
-    /// Adds one of several nodes: the services <see cref="PinyonNode"/> by this key, and <see cref="Group"/> by
+    /// Adds a keyed Pinyon node that is configured in code, for an application with several nodes. Registers
+    /// <see cref="PinyonNode"/> under <paramref name="key"/>, and each <see cref="Group"/> under the service key
     /// <c>KEY/NAME</c>.
     /// </summary>
     /// <param name="services">The application's services.</param>
-    /// <param name="key">The node's key.</param>
-    /// <param name="configure">What differs from the defaults.</param>
+    /// <param name="key">The service key of the node.</param>
+    /// <param name="configure">Modifies the node's options.</param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
     public static PinyonBuilder AddPinyon(
         this IServiceCollection services, string key, Action<PinyonOptions> configure)
     {
@@ -64,10 +90,11 @@ public static class PinyonServices
         builder.Configure(configure);
         if (services.Any(service => service.ServiceType == typeof(NodeSetup) && Equals(service.ServiceKey, key)))
         {
-            return builder;   // the same node, configured in two places
+            return builder; // The node is already registered, so this call only adds to its options.
         }
 
-        // The container disposes in reverse order: the port is closed before its node ends, the transport after it.
+        // The container disposes services in reverse order of creation. The peer port is therefore closed before the
+        // node is disposed, and the transport after it.
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
         services.TryAddKeyedSingleton(KeyedService.AnyKey, static (provider, name) => GroupOf(provider, (string)name!));

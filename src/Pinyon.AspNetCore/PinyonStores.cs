@@ -5,18 +5,23 @@ using Pinyon.AspNetCore.Distributed;
 
 namespace Pinyon;
 
-/// <summary>Makes the cluster the store behind the caching interfaces of .NET.</summary>
+/// <summary>
+/// Extension methods for <see cref="PinyonBuilder"/> that make the cluster the store behind
+/// <see cref="IDistributedCache"/> and ASP.NET Core output caching.
+/// </summary>
 public static class PinyonStores
 {
     /// <summary>
-    /// Adds <see cref="IDistributedCache"/> and <see cref="IBufferDistributedCache"/>, in place of any other. Sessions
-    /// use it. A node with a key adds them by that key.
+    /// Registers the cluster as the application's <see cref="IDistributedCache"/> and
+    /// <see cref="IBufferDistributedCache"/>, replacing any other implementation. ASP.NET Core sessions use these
+    /// services. For a keyed node, they are registered under the node's service key.
     /// </summary>
-    /// <param name="builder">The node.</param>
+    /// <param name="builder">The builder of the node.</param>
     /// <param name="group">
-    /// The group of the entries. By default it has no hot copies, so that every read renews a sliding expiration; and
-    /// one replica, so that a session is not missing while its owner pauses.
+    /// The name of the cache group that stores the entries. By default the group has no near cache, so that every read
+    /// renews a sliding expiration, and one replica, so that a session stays available while its owner is unresponsive.
     /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddDistributedCache(this PinyonBuilder builder, string group = "distributed")
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -34,10 +39,15 @@ public static class PinyonStores
     }
 
     /// <summary>
-    /// Adds output caching with an <see cref="IOutputCacheStore"/> that all instances share, in place of any other.
+    /// Adds ASP.NET Core output caching with an <see cref="IOutputCacheStore"/> that all application instances share,
+    /// replacing any other store.
     /// </summary>
-    /// <param name="builder">The node. An application has one such store, also if the node has a key.</param>
-    /// <param name="group">The group of the responses.</param>
+    /// <param name="builder">
+    /// The builder of the node. An application has only one output cache store, which is registered without a key even
+    /// for a keyed node.
+    /// </param>
+    /// <param name="group">The name of the cache group that stores the responses.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddOutputCache(this PinyonBuilder builder, string group = "output")
     {
         ArgumentNullException.ThrowIfNull(builder);

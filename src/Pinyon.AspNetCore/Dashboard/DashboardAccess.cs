@@ -6,21 +6,29 @@ using Microsoft.Extensions.Hosting;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
-/// <summary>Access to the dashboard of an application, whose port is often public.</summary>
+/// <summary>
+/// Access control for a dashboard that is hosted in an application. The dashboard is closed by default because an
+/// application's port is often public.
+/// </summary>
 internal static class DashboardAccess
 {
     private const string Undecided = "The dashboard shows cache keys. Except on localhost in Development, call "
         + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonDashboard().";
 
-    /// <summary>Refuses requests until the application has said who may see the endpoint.</summary>
+    /// <summary>
+    /// Wraps a request handler so that it responds with 403 unless the application has configured authorization or
+    /// anonymous access for the endpoint. Requests from the local machine in the Development environment are always
+    /// allowed.
+    /// </summary>
     public static RequestDelegate Guard(RequestDelegate answer) => context =>
-        context.GetEndpoint()!.Metadata.Any(rule => rule is IAuthorizeData or IAllowAnonymous)
-        || (context.RequestServices.GetRequiredService<IHostEnvironment>().IsDevelopment()
-            && context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
-            && NeedsNoDns(context.Request.Host.Host))
+        HasAccessRule(context) || IsLocalDevelopmentRequest(context)
             ? answer(context)
             : DashboardApi.RefuseAsync(context, StatusCodes.Status403Forbidden, Undecided);
 
+    /// <summary>
+    /// Returns true if the request's user satisfies the authorization policy. Returns false if
+    /// <paramref name="policy"/> is null.
+    /// </summary>
     public static async ValueTask<bool> MeetsAsync(HttpContext context, string? policy)
     {
         if (policy is null) return false;
@@ -28,7 +36,18 @@ internal static class DashboardAccess
         return (await authorization.AuthorizeAsync(context.User, context, policy)).Succeeded;
     }
 
-    // A web site can point its own name at this machine (DNS rebinding), and a browser then lets it read the answers.
+    private static bool HasAccessRule(HttpContext context) =>
+        context.GetEndpoint()!.Metadata.Any(rule => rule is IAuthorizeData or IAllowAnonymous);
+
+    private static bool IsLocalDevelopmentRequest(HttpContext context)
+    {
+        if (!context.RequestServices.GetRequiredService<IHostEnvironment>().IsDevelopment()) return false;
+        bool isLoopback = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client);
+        return isLoopback && NeedsNoDns(context.Request.Host.Host);
+    }
+
+    // Accept only IP addresses and localhost names. A web site can point its own DNS name at this machine (DNS
+    // rebinding), and the browser would then let the site read the responses.
     private static bool NeedsNoDns(string host) =>
         IPAddress.TryParse(host, out _) || $".{host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase);
 }

@@ -6,11 +6,14 @@ using Pinyon.Observation;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
-/// <summary>What the page asks of its node. It is private to the page, and may change with it.</summary>
-/// <param name="node">The node.</param>
-/// <param name="health">Its health.</param>
-/// <param name="time">Stamps the counters, from which the page computes rates.</param>
-/// <param name="mayRemove">Whether a request may remove keys.</param>
+/// <summary>
+/// The JSON endpoints that the dashboard's JavaScript calls. They are not a public API, and may change together with
+/// the dashboard.
+/// </summary>
+/// <param name="node">The node that the dashboard shows.</param>
+/// <param name="health">Provides the node's health status.</param>
+/// <param name="time">The clock that timestamps the counters. The dashboard computes rates from the timestamps.</param>
+/// <param name="mayRemove">Returns whether a request is authorized to remove keys.</param>
 internal sealed class DashboardApi(
     PinyonNode node, NodeHealth health, TimeProvider time, Func<HttpContext, ValueTask<bool>> mayRemove)
 {
@@ -19,7 +22,11 @@ internal sealed class DashboardApi(
     private readonly ReportPlaces _places = new(time);
     private readonly long _began = time.GetTimestamp();
 
-    /// <summary><c>GET api/state?ring=</c>: all counters, and the slots unless the page has that ring.</summary>
+    /// <summary>
+    /// Handles <c>GET api/state?ring=</c>. Responds with the node's members and counters. Also includes the slot
+    /// owners, unless the <c>ring</c> parameter equals the current ring checksum, which means that the dashboard
+    /// already has them.
+    /// </summary>
     public Task StateAsync(HttpContext context) => _places.SendAsync(context, Json, () =>
     {
         JsonObject state = DashboardReports.Of(node, context.Request.Query["ring"]);
@@ -29,11 +36,15 @@ internal sealed class DashboardApi(
         return state.ToJsonString();
     });
 
-    /// <summary><c>api/key?group=&amp;key=</c>: GET explains a key, and DELETE removes it first. Pages of other sites
-    /// cannot send a DELETE.</summary>
+    /// <summary>
+    /// Handles <c>api/key?group=&amp;key=</c>. GET responds with the key's owner and cache state. DELETE removes the
+    /// key and then responds in the same way. Removal uses DELETE because browsers do not let other sites send that
+    /// method.
+    /// </summary>
     public async Task KeyAsync(HttpContext context)
     {
-        (string name, string key) = ($"{context.Request.Query["group"]}", $"{context.Request.Query["key"]}");
+        string name = $"{context.Request.Query["group"]}";
+        string key = $"{context.Request.Query["key"]}";
         bool removes = HttpMethods.IsDelete(context.Request.Method);
         bool isAllowed = await mayRemove(context);
         if (FaultOf(name, key, removes && !isAllowed) is var (status, reason))
@@ -64,10 +75,12 @@ internal sealed class DashboardApi(
         return context.Response.WriteAsync($"{reason}\n", context.RequestAborted);
     }
 
-    private (int Status, string Reason)? FaultOf(string group, string key, bool isForbidden) =>
-        isForbidden ? (403, "The dashboard is read-only for you.")
-        : !((IObservedNode)node).Groups.Any(each => each.Key == group) ? (404, "There is no such group.")
-        : Encoding.UTF8.GetByteCount(key) is 0 or > CacheKey.MaxLength
-            ? (400, $"A key has 1 to {CacheKey.MaxLength} bytes.")
-        : null;
+    private (int Status, string Reason)? FaultOf(string group, string key, bool isForbidden)
+    {
+        if (isForbidden) return (403, "The dashboard is read-only for you.");
+        if (!((IObservedNode)node).Groups.Any(each => each.Key == group)) return (404, "There is no such group.");
+        return Encoding.UTF8.GetByteCount(key) is 0 or > CacheKey.MaxLength
+            ? (400, $"A key must be 1 to {CacheKey.MaxLength} bytes long.")
+            : null;
+    }
 }

@@ -2,15 +2,22 @@ using Microsoft.AspNetCore.Http;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
-/// <summary>Serves the folder Files, which is embedded in the assembly as it was written.</summary>
+/// <summary>
+/// Serves the dashboard's static files (HTML, CSS and JavaScript), which are embedded in this assembly unmodified.
+/// </summary>
 internal static class DashboardFiles
 {
-    /// <summary>Only these files run, and the browser refuses to turn any string into markup.</summary>
+    /// <summary>
+    /// The Content-Security-Policy header of the dashboard. It allows only the dashboard's own files, and uses Trusted
+    /// Types to make the browser refuse to turn any string into HTML.
+    /// </summary>
     private const string Policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
         + "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
         + "require-trusted-types-for 'script'; trusted-types 'none'";
 
-    /// <summary>Their paths below the dashboard's own; the empty one is the page.</summary>
+    /// <summary>
+    /// The paths of the static files, relative to the dashboard's base path. The empty path serves <c>index.html</c>.
+    /// </summary>
     public static readonly string[] Names =
         ["", "style.css", "icon.svg", "main.js", "api.js", "view.js", "ring.js", "charts.js", "keys.js"];
 
@@ -20,7 +27,9 @@ internal static class DashboardFiles
         string lastSegment = (context.Request.PathBase + context.Request.Path).ToUriComponent().Split('/')[^1];
         if (name.Length == 0 && lastSegment.Length > 0)
         {
-            response.Redirect($"./{lastSegment}/");   // all links are relative, so any proxy prefix works
+            // Add the trailing slash that the page's relative links need. The redirect is relative too, so it works
+            // behind any proxy prefix.
+            response.Redirect($"./{lastSegment}/");
             return;
         }
 

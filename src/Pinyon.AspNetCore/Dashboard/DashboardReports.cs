@@ -8,7 +8,9 @@ using Pinyon.Store;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
-/// <summary>A node and a key as the page reads them. No value of an entry is in them.</summary>
+/// <summary>
+/// Builds the JSON objects that describe a node and a key to the dashboard. They never contain cached values.
+/// </summary>
 internal static class DashboardReports
 {
     private const int Spokes = 128;
@@ -41,16 +43,19 @@ internal static class DashboardReports
     {
         ["slot"] = key.Slot,
         ["owner"] = key.Owner.Name,
-        ["standIn"] = key.NextOwners is [var next, ..] ? next.Name : null,
+        ["fallback"] = key.NextOwners is [var next, ..] ? next.Name : null,
         ["replicas"] = List(key.Replicas.Select(member => (JsonNode)member.Name)),
-        ["holders"] = List(key.Holders.Select(name => (JsonNode)name)),
+        ["leaseHolders"] = List(key.Holders.Select(name => (JsonNode)name)),
         ["found"] = key.IsFound,
         ["hot"] = key.IsHot,
         ["age"] = key.Age?.TotalSeconds,
         ["timeToLive"] = key.TimeToLive?.TotalSeconds,
     };
 
-    /// <summary>For each owner, how many slots it has in each run of 128.</summary>
+    /// <summary>
+    /// Returns, for each member, how many slots it owns in each range of 128 consecutive slots. The dashboard draws
+    /// each range as one spoke of the ring.
+    /// </summary>
     private static JsonArray OwnersOf(ClusterView view)
     {
         int[][] counts = [.. view.Members.Select(_ => new int[Spokes])];

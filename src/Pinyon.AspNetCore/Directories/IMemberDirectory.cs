@@ -4,18 +4,28 @@ using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Directories;
 
-/// <summary>The settings of a source of members that another package brings.</summary>
+/// <summary>
+/// The options of a service discovery system, such as etcd, whose membership provider is implemented in another
+/// package.
+/// </summary>
 internal interface IMemberDirectory
 {
-    /// <summary>Where the directory is; empty: it is not used.</summary>
+    /// <summary>
+    /// The addresses of the service discovery servers. An empty list means that this service discovery is not used.
+    /// </summary>
     IReadOnlyList<HostPort> Addresses { get; }
 
-    /// <summary>Reads its section of the configuration.</summary>
+    /// <summary>Reads these options from a configuration section.</summary>
     void Read(IConfiguration section);
 
-    /// <summary>Says what is wrong with the settings, one sentence each.</summary>
+    /// <summary>
+    /// Validates these options for the given cluster name, and returns one message per validation error.
+    /// </summary>
     IEnumerable<string> FindFaults(string cluster);
 
-    /// <summary>Makes the source.</summary>
+    /// <summary>
+    /// Creates the membership provider that registers <paramref name="self"/> with the service discovery system and
+    /// tracks the other members.
+    /// </summary>
     IJoinedMembership Open(Member self, string cluster, IMemberProbe probe, ILoggerFactory loggers, TimeProvider time);
 }

@@ -5,9 +5,14 @@ using Pinyon.Blocking;
 
 namespace Pinyon.AspNetCore.Distributed;
 
-/// <summary>A group as the distributed cache of .NET: an absolute expiration is a time to live, a sliding one a time to
-/// idle.</summary>
-/// <remarks>A failure is thrown and not taken for a miss: a session would be overwritten by an empty one.</remarks>
+/// <summary>
+/// Implements <see cref="IDistributedCache"/> on top of a cache group. An absolute expiration becomes the entry's time
+/// to live, and a sliding expiration becomes its time to idle.
+/// </summary>
+/// <remarks>
+/// A failed read throws instead of being reported as a miss. Otherwise the session middleware would overwrite an
+/// existing session with an empty one.
+/// </remarks>
 internal sealed class DistributedCache(Group group, string prefix, TimeSpan timeout, TimeProvider time)
     : IBufferDistributedCache
 {
@@ -49,7 +54,8 @@ internal sealed class DistributedCache(Group group, string prefix, TimeSpan time
         await group.RemoveAsync(KeyOf(key), token);
     }
 
-    // ── Synchronous callers. A request can outlive one that has timed out, so it never gets the caller's buffers.
+    // The synchronous methods block on an asynchronous request, with a timeout. The request can keep running after the
+    // caller has timed out, so it is never given the caller's buffers.
 
     public byte[]? Get(string key) => BlockingCall.Run(token => GetAsync(key, token), timeout);
 
@@ -80,6 +86,10 @@ internal sealed class DistributedCache(Group group, string prefix, TimeSpan time
         return AnyText.KeyOf(prefix + key);
     }
 
+    /// <summary>
+    /// Converts the expiration options to a time to live and a time to idle. If both absolute expirations are set, the
+    /// earlier one applies.
+    /// </summary>
     private CacheValue TimesOf(DistributedCacheEntryOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);

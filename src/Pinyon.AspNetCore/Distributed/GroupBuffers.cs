@@ -3,19 +3,35 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.AspNetCore.Distributed;
 
-/// <summary>Moves values between a group and the buffers of its callers.</summary>
+/// <summary>
+/// Helper methods that read cached values into arrays and buffer writers, and write values from byte sequences, with as
+/// few copies as possible.
+/// </summary>
 internal static class GroupBuffers
 {
-    /// <summary>The most that a destination is asked for at once.</summary>
+    /// <summary>The maximum number of bytes that is requested from a destination buffer writer at a time.</summary>
     private const int Piece = 16 << 10;
 
-    /// <summary>An entry is the caller's own copy, so it is copied again only if it is a part of an array.</summary>
-    public static byte[]? ToArray(in CacheEntry? entry) => entry?.Value is not { } value ? null
-        : MemoryMarshal.TryGetArray(value, out ArraySegment<byte> part) && part.Array?.Length == part.Count ? part.Array
-        : value.ToArray();
+    /// <summary>
+    /// Returns the entry's value as an array, or null if there is no entry. The entry's memory already belongs to the
+    /// caller, so the value is copied only if it does not span a whole array.
+    /// </summary>
+    public static byte[]? ToArray(in CacheEntry? entry)
+    {
+        if (entry?.Value is not { } value) return null;
+        bool isWholeArray =
+            MemoryMarshal.TryGetArray(value, out ArraySegment<byte> part) && part.Array?.Length == part.Count;
+        return isWholeArray ? part.Array : value.ToArray();
+    }
 
-    /// <summary>Reads a value. A long one goes to the destination in pieces, from where it lies.</summary>
-    /// <exception cref="CacheException">It could not be read; the destination may have a part of it.</exception>
+    /// <summary>
+    /// Reads the value of a key into <paramref name="destination"/>. A large value is streamed in chunks, without an
+    /// intermediate copy of the whole value.
+    /// </summary>
+    /// <returns>True if the key was found.</returns>
+    /// <exception cref="CacheException">
+    /// The value could not be read. Part of it may already have been written to <paramref name="destination"/>.
+    /// </exception>
     public static async ValueTask<bool> ReadAsync(
         Group group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
     {
@@ -28,14 +44,18 @@ internal static class GroupBuffers
         return true;
     }
 
-    /// <summary>Writes a value. One segment is passed on as it is; several are joined in a pooled array.</summary>
+    /// <summary>
+    /// Stores <paramref name="bytes"/> under a key, with the expiration and tags of <paramref name="value"/>. A single
+    /// segment is passed on without copying; multiple segments are first joined in a pooled array.
+    /// </summary>
     public static async ValueTask WriteAsync(
         Group group, CacheKey key, ReadOnlySequence<byte> bytes, CacheValue value, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (value.TimeToLive <= TimeSpan.Zero)
         {
-            await group.RemoveAsync(key, cancellationToken);   // it has expired, and still replaces the old value
+            // The new value has already expired, but it must still replace the old value.
+            await group.RemoveAsync(key, cancellationToken);
         }
         else if (bytes.IsSingleSegment)
         {
@@ -64,7 +84,7 @@ internal static class GroupBuffers
         }
         catch (IOException fault)
         {
-            throw new CacheException(CacheFailure.BrokenAnswer, $"The value broke off: {fault.Message}", fault);
+            throw new CacheException(CacheFailure.BrokenAnswer, $"The transfer of the value was interrupted: {fault.Message}", fault);
         }
     }
 }

@@ -4,14 +4,20 @@ using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.AspNetCore.Distributed;
 
-/// <summary>Where a store keeps its entries: one group of one node of an application.</summary>
-/// <param name="node">The node's key; null = the only node.</param>
-/// <param name="group">The group's name.</param>
+/// <summary>
+/// Identifies the cache group in which an adapter, such as the distributed cache or the output cache, stores its
+/// entries. Registers that group, and resolves it from the application's services.
+/// </summary>
+/// <param name="node">The service key of the node, or null for the application's default node.</param>
+/// <param name="group">The name of the cache group.</param>
 internal sealed class GroupPlace(string? node, string group)
 {
     private string OptionsName => node ?? Options.DefaultName;
 
-    /// <summary>Adds the group. What the application sets wins over the defaults, whichever call comes first.</summary>
+    /// <summary>
+    /// Adds the group to the node's options with the given defaults. The defaults are applied first, so the
+    /// application's own settings override them regardless of the order of registration.
+    /// </summary>
     public void AddTo(IServiceCollection services, Action<GroupOptions> defaults)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(group);

@@ -5,7 +5,9 @@ using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Distributed;
 
-/// <summary>A group as the store of cached responses. The middleware logs a failure and serves without the cache.
+/// <summary>
+/// Stores the responses of ASP.NET Core output caching in a cache group. Failures are thrown; the output cache
+/// middleware logs them and serves the request without the cache.
 /// </summary>
 internal sealed class OutputCacheStore(Group group) : IOutputCacheBufferStore
 {

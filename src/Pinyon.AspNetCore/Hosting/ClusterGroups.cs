@@ -2,14 +2,24 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>Checks that a cluster has the groups of a member that owns nothing.</summary>
+/// <summary>
+/// Verifies at startup that the cluster has every cache group that this application uses. Used by lite members, which
+/// store no slots and therefore depend on the groups of the other members.
+/// </summary>
 internal static class ClusterGroups
 {
-    /// <summary>Enough to find a key of each of a few hundred members.</summary>
+    /// <summary>
+    /// The number of probe keys to generate. It is large enough to find one key for each of a few hundred members.
+    /// </summary>
     private const int Keys = 4_096;
 
-    /// <summary>Asks each owner for one of its keys in each group. A member that does not answer is no fault.</summary>
-    /// <exception cref="InvalidOperationException">Groups are missing; the message names all of them.</exception>
+    /// <summary>
+    /// Sends each slot owner one probe request per group, and throws if an owner reports that it lacks the group.
+    /// Members that do not reply are ignored.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">
+    /// At least one member lacks a group. The message lists all missing groups.
+    /// </exception>
     public static async Task CheckAsync(
         PinyonNode node, IList<GroupOptions> groups, ILogger logger, CancellationToken cancellationToken)
     {
@@ -31,6 +41,10 @@ internal static class ClusterGroups
         }
     }
 
+    /// <summary>
+    /// Returns the owner of <paramref name="key"/> if that member lacks <paramref name="group"/>, or null if it has the
+    /// group or does not reply.
+    /// </summary>
     private static async Task<Member?> LackingAsync(
         PinyonNode node, string group, CacheKey key, CancellationToken cancellationToken)
     {

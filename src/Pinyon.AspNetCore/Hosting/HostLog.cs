@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>What is logged while a node of an application starts.</summary>
+/// <summary>Log messages that are written while a node that is embedded in an application starts.</summary>
 internal static partial class HostLog
 {
     [LoggerMessage(1, LogLevel.Information,
@@ -11,20 +11,24 @@ internal static partial class HostLog
     public static partial void Local(ILogger logger, string name, string cluster, IPEndPoint endPoint, int others);
 
     [LoggerMessage(2, LogLevel.Warning,
-        "{Name} is alone: other instances of this application see neither its entries nor its removals. Say where the "
-        + "members are (Pinyon:Dns, Pinyon:Seeds, UseCluster), or set Pinyon:JoinLocal to false if there are none. "
+        "{Name} is alone because no cluster is configured: other instances of this application will not see its "
+        + "writes or removals. Set Pinyon:Dns or Pinyon:Seeds, or call JoinAsLiteMember. If there is only one "
+        + "instance, set Pinyon:JoinLocal to false. "
         + "builder.AddPinyon() reads these settings; builder.Services.AddPinyon() does not.")]
     public static partial void Alone(ILogger logger, string name);
 
-    [LoggerMessage(3, LogLevel.Warning, "Other instances on this machine cannot find this one: {Reason}")]
+    [LoggerMessage(3, LogLevel.Warning,
+        "Failed to register this node for local discovery, so other instances on this machine cannot find it. "
+        + "Check the permissions of the folder, or set Pinyon:Seeds. {Reason}")]
     public static partial void NotAnnounced(ILogger logger, string reason);
 
     [LoggerMessage(4, LogLevel.Warning,
-        "This node owns no keys, so it does not run the loader of group {Group}. The cluster needs one of its own.")]
+        "This node is a lite member and owns no keys, so it does not run the loader of group {Group}. "
+        + "Configure the loader on the members that own keys.")]
     public static partial void UnusedLoader(ILogger logger, string group);
 
     [LoggerMessage(5, LogLevel.Warning,
-        "Only the configuration names the group '{Group}', which takes a share of the memory. The code adds {Others}: "
-        + "correct the name, or call AddGroup if the group is intended.")]
+        "The group '{Group}' is defined in the configuration but not in code, and takes a share of the memory budget. "
+        + "The code adds {Others}. Correct the name, or call AddGroup if the group is intended.")]
     public static partial void GroupNotInCode(ILogger logger, string group, string others);
 }

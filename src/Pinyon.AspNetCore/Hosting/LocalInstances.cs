@@ -5,32 +5,42 @@ using System.Text;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>How the members of a cluster on one machine find each other: each has an empty file named after its port.
+/// <summary>
+/// Lets application instances on the same machine discover each other. Each instance registers by creating an empty
+/// file whose name contains its peer port.
 /// </summary>
 /// <remarks>
-/// A member listens, then writes its file, then reads the folder. So of two that start at once, at least one sees the
-/// other; and a file whose port is free was left by a process that was killed.
+/// An instance first listens on its port, then creates its file, and then lists the folder. If two instances start at
+/// the same time, at least one therefore sees the other. A file whose port is not in use was left by a killed process,
+/// and is deleted.
 /// </remarks>
-/// <param name="folder">A folder of the user.</param>
-/// <param name="cluster">The name of the cluster.</param>
-/// <param name="port">Where this node listens.</param>
+/// <param name="folder">
+/// The folder that contains the registration files. It must be private to the current user.
+/// </param>
+/// <param name="cluster">The cluster name. Only instances with the same cluster name discover each other.</param>
+/// <param name="port">The peer port on which this node listens.</param>
 internal sealed class LocalInstances(string folder, string cluster, int port) : IDisposable
 {
     private readonly string _prefix = Digest(cluster);
 
-    /// <summary>Not the folder of temporary files, where other users could name their own ports.</summary>
+    /// <summary>
+    /// The default folder for registration files, under the user's local application data. The shared temporary folder
+    /// is avoided because other users could register their own ports there.
+    /// </summary>
     public static string UsualFolder => Path.Combine(
         Environment.GetFolderPath(
             Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify),
         "pinyon",
         "instances");
 
-    /// <summary>Twelve hexadecimal digits that stand for a text.</summary>
+    /// <summary>Returns the first 12 hexadecimal digits of the SHA-256 hash of <paramref name="text"/>.</summary>
     public static string Digest(string text) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 6);
 
-    /// <summary>Announces this node.</summary>
-    /// <returns>The ports of the others.</returns>
+    /// <summary>
+    /// Creates this node's registration file, and deletes the files of instances that are no longer running.
+    /// </summary>
+    /// <returns>The peer ports of the other running instances.</returns>
     public List<int> Enter()
     {
         Directory.CreateDirectory(folder);
@@ -53,7 +63,7 @@ internal sealed class LocalInstances(string folder, string cluster, int port) : 
 
     private string FileOf(int number) => Path.Combine(folder, $"{_prefix}.{number}");
 
-    // Not by connecting: Windows takes seconds to refuse.
+    // Tests the port by binding to it instead of connecting, because Windows takes seconds to refuse a connection.
     private static bool IsFree(int port)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

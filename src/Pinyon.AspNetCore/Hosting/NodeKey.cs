@@ -1,4 +1,7 @@
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>The services have one of these for each node of the application.</summary>
+/// <summary>
+/// Holds the service key of one node. One instance is registered per node, so that all nodes of an application can be
+/// enumerated.
+/// </summary>
 internal sealed record NodeKey(string? Value);

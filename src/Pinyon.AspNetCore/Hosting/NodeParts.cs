@@ -13,13 +13,18 @@ using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>Makes a node and its port from an application's services.</summary>
+/// <summary>
+/// Factory methods that create a node, its membership provider and its peer port from an application's services.
+/// </summary>
 internal static class NodeParts
 {
     public static PinyonOptions OptionsOf(IServiceProvider services, string? key) =>
         services.GetRequiredKeyedService<NodeSetup>(key).Options;
 
-    /// <summary>How the node and its peers talk: the same limits for the transport and the port.</summary>
+    /// <summary>
+    /// Creates the options for connections between members. The outgoing transport and the peer port share these
+    /// options, and so have the same limits.
+    /// </summary>
     public static PeeringOptions CreatePeeringOptions(IServiceProvider services, string? key)
     {
         PinyonOptions options = OptionsOf(services, key);
@@ -60,7 +65,9 @@ internal static class NodeParts
             services.GetRequiredService<ILoggerFactory>());
     }
 
-    /// <summary>The source of members that follows DNS or etcd.</summary>
+    /// <summary>
+    /// Creates the membership provider for service discovery: DNS if a DNS name is configured, otherwise etcd.
+    /// </summary>
     public static IJoinedMembership CreateDirectory(IServiceProvider services, string? key)
     {
         PinyonOptions options = OptionsOf(services, key);
@@ -112,19 +119,29 @@ internal static class NodeParts
             ? new IPEndPoint(DefaultAddress(options, node.Self.Address.Host), node.Self.Address.Port)
             : null);
 
-    /// <summary>Every address, unless that is not allowed and members are on this machine.</summary>
+    /// <summary>
+    /// Returns the IP address on which the peer port listens by default. This is the wildcard address, unless the
+    /// node's own host is a loopback address and the options neither authenticate peers nor allow insecure peers.
+    /// </summary>
     private static IPAddress DefaultAddress(PinyonOptions options, string host)
     {
         bool isProven = options.PeerSecretFile is not null || options.PeerCertificate is not null;
         return (isProven || options.InsecurePeers ? null : LoopbackOf(host)) ?? EveryAddress;
     }
 
-    /// <summary>The address if only this machine can connect to it.</summary>
-    private static IPAddress? LoopbackOf(string host) =>
-        string.Equals(host, "localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback
-        : IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address) ? address
-        : null;
+    /// <summary>
+    /// Returns the loopback address that <paramref name="host"/> denotes, or null if it is neither <c>localhost</c> nor
+    /// a loopback IP address.
+    /// </summary>
+    private static IPAddress? LoopbackOf(string host)
+    {
+        if (string.Equals(host, "localhost", StringComparison.OrdinalIgnoreCase)) return IPAddress.Loopback;
+        return IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address) ? address : null;
+    }
 
-    /// <summary>Kestrel takes IPv4 connections on the wildcard of IPv6 too.</summary>
+    /// <summary>
+    /// The wildcard address for listening on all interfaces. IPv6 is preferred because Kestrel also accepts IPv4
+    /// connections on it.
+    /// </summary>
     private static IPAddress EveryAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
 }

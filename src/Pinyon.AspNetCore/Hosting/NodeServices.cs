@@ -2,7 +2,9 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>Finds a node and its clock among an application's services.</summary>
+/// <summary>
+/// Extension methods that resolve a node and the <see cref="TimeProvider"/> from an application's services.
+/// </summary>
 internal static class NodeServices
 {
     public static TimeProvider Time(this IServiceProvider services) =>
@@ -10,6 +12,6 @@ internal static class NodeServices
 
     public static PinyonNode Node(this IServiceProvider services, string? key) =>
         services.GetKeyedService<PinyonNode>(key) ?? throw new InvalidOperationException(key is null
-            ? "There is no node: call AddPinyon() on the builder of the application."
-            : $"There is no node with the key '{key}'.");
+            ? "No Pinyon node is registered. Call AddPinyon() on the application builder."
+            : $"No Pinyon node is registered with the key '{key}'.");
 }

@@ -10,8 +10,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>A node's options, validated and then completed with a port, a name and seeds if all of its cluster is on
-/// this machine (decision 23).</summary>
+/// <summary>
+/// Validates a node's options at startup. If the whole cluster runs on this machine, as during development, also fills
+/// in a free peer port, a unique node name and the seed addresses (see decision 23).
+/// </summary>
 internal sealed class NodeSetup : IDisposable
 {
     private readonly LocalInstances? _instances;
@@ -43,10 +45,16 @@ internal sealed class NodeSetup : IDisposable
 
     public ILogger Logger { get; }
 
-    /// <summary>Listens from the start, so that no other process takes the port; null: the options name one.</summary>
+    /// <summary>
+    /// The socket of an automatically chosen peer port, or null if no port was chosen automatically. The socket is
+    /// opened early so that no other process can take the port before the peer server starts.
+    /// </summary>
     public Socket? Listener { get; private set; }
 
-    /// <summary>The usual port and the machine's name may belong to a member of the cluster.</summary>
+    /// <summary>
+    /// Whether this node is a lite member without a configured address that joins a cluster on the same machine. Such a
+    /// node needs its own port and name, because another member may already use the default port and the machine name.
+    /// </summary>
     private bool IsGuestOfThisMachine => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
         && Options.Contacts.All(MemberAddresses.IsLoopback);
 
@@ -56,7 +64,10 @@ internal sealed class NodeSetup : IDisposable
         Listener?.Dispose();
     }
 
-    /// <summary>The exception has the faults of all nodes of the application.</summary>
+    /// <summary>
+    /// Validates the options of every node of the application, so that all errors are reported in one exception, and
+    /// returns the options of the node with the given key.
+    /// </summary>
     private static PinyonOptions Validated(IServiceProvider services, string? key)
     {
         var all = services.GetRequiredService<IOptionsMonitor<PinyonOptions>>();
@@ -77,8 +88,11 @@ internal sealed class NodeSetup : IDisposable
         return all.Get(key);
     }
 
-    /// <summary>Not where a test hosts the application: tests would share entries with each other, and with the
-    /// instance that the developer runs.</summary>
+    /// <summary>
+    /// Returns true if the application runs as its own process in the Development environment. Returns false when a
+    /// test hosts the application, because tests would otherwise share cache entries with each other and with the
+    /// developer's running instance.
+    /// </summary>
     private static bool IsDeveloped(IHostEnvironment? host) =>
         host is not null && host.IsDevelopment() && host.ApplicationName == Assembly.GetEntryAssembly()?.GetName().Name;
 
@@ -87,7 +101,8 @@ internal sealed class NodeSetup : IDisposable
 
     private bool SaysNothingOfMembers(IServiceProvider services, string? key)
     {
-        // Only asks whether they are registered: a source of members may need the transport, which needs these options.
+        // Check for the registrations without resolving the services. A membership provider may depend on the
+        // transport, which depends on the options that are still being built here.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
         return Options is { Members.Count: 0, HasPeers: false, Transport: null }
             && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }
@@ -126,7 +141,10 @@ internal sealed class NodeSetup : IDisposable
         }
     }
 
-    /// <summary>Has one fault in each line; the base class joins them with semicolons.</summary>
+    /// <summary>
+    /// An options validation exception whose message has one error per line. The base class joins the errors with
+    /// semicolons.
+    /// </summary>
     private sealed class InvalidOptionsException(string name, List<string> faults)
         : OptionsValidationException(name, typeof(PinyonOptions), faults)
     {

@@ -3,31 +3,44 @@ using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>Opens a node's port before the application serves anything, and closes it when everything else has stopped.
+/// <summary>
+/// The hosted service that manages a node's cluster membership. It opens the peer port and joins the cluster before the
+/// application serves requests, leaves the cluster when the application begins to stop, and closes the port after all
+/// other services have stopped.
 /// </summary>
-/// <param name="server">The port; null: the node is alone.</param>
-/// <param name="setup">The options of the node.</param>
-/// <param name="identity">Ends with the port.</param>
+/// <param name="server">The server of the peer port, or null if the node runs without a cluster.</param>
+/// <param name="setup">The validated options of the node.</param>
+/// <param name="identity">The node's TLS identity, which is disposed together with this service.</param>
 internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
     : IHostedLifecycleService, IAsyncDisposable
 {
     private readonly Lock _lock = new();
 
-    /// <summary>Whether other members may know this node.</summary>
+    /// <summary>
+    /// True once the peer port is open, so that other members may know this node and it has to leave the cluster at
+    /// shutdown.
+    /// </summary>
     private volatile bool _isMember;
 
     private Task? _leave;
 
     public PeerServer? Server => server;
 
-    /// <summary>Where this node joins and leaves; null = it has a list of members.</summary>
+    /// <summary>
+    /// The membership provider through which this node joins and leaves the cluster, or null if the node uses a fixed
+    /// member list.
+    /// </summary>
     public IJoinedMembership? Membership { get; init; }
 
-    /// <summary>The node, which takes its slots over at the start and gives them away at the end; null: it does not.
+    /// <summary>
+    /// The node that imports its slots at startup and migrates them to other members at shutdown, or null if slot
+    /// migration is not used.
     /// </summary>
     public PinyonNode? Node { get; init; }
 
-    /// <summary>Ends the application if another node has this node's name.</summary>
+    /// <summary>
+    /// The host's lifetime, used to stop the application when another node already has this node's name.
+    /// </summary>
     public IHostApplicationLifetime? Lifetime { get; init; }
 
     public async Task StartingAsync(CancellationToken cancellationToken)
@@ -47,7 +60,8 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
         }
         catch (NameTakenException)
         {
-            _isMember = false;   // others would take its leave for that of the node that has the name
+            // Do not announce a leave: other members would conclude that the existing node with the same name has left.
+            _isMember = false;
             throw;
         }
 
@@ -63,11 +77,17 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
 
     public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
 
-    /// <summary>The entries go first, while this node still answers; then the others learn that it leaves. Later calls
-    /// wait for the first one.</summary>
+    /// <summary>
+    /// Leaves the cluster gracefully. First migrates this node's entries to other members while it still serves
+    /// requests, and then announces the leave. Later calls return the task of the first call.
+    /// </summary>
     public Task LeaveAsync(CancellationToken cancellationToken = default)
     {
-        lock (_lock) return _isMember ? _leave ??= LeaveOnceAsync(cancellationToken) : Task.CompletedTask;
+        lock (_lock)
+        {
+            if (!_isMember) return Task.CompletedTask;
+            return _leave ??= LeaveOnceAsync(cancellationToken);
+        }
     }
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -77,7 +97,8 @@ internal sealed class PeerPort(PeerServer? server, NodeSetup setup, PeerIdentity
 
     public async ValueTask DisposeAsync()
     {
-        // A host that fails to start is disposed without being stopped, and the node may have entries already.
+        // A host that fails to start is disposed without being stopped. The node may already have imported entries by
+        // then, so leave the cluster here to migrate them back.
         if (Lifetime is { ApplicationStarted.IsCancellationRequested: false }) await LeaveAsync();
         identity?.Dispose();
         if (server is not null) await server.DisposeAsync();

@@ -2,7 +2,10 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Pinyon.AspNetCore.Hosting;
 
-/// <summary>Gives every load a scope and a loader of its own.</summary>
+/// <summary>
+/// Runs each load in a new dependency injection scope, and resolves the <typeparamref name="TLoader"/> service from
+/// that scope.
+/// </summary>
 internal sealed class ScopedLoader<TLoader>(IServiceScopeFactory scopes)
     where TLoader : class, IGroupLoader
 {

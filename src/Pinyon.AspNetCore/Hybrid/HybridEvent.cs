@@ -1,7 +1,9 @@
 namespace Pinyon;
 
-/// <summary>Something that happened in this instance of a <c>HybridCache</c>.</summary>
-/// <param name="Kind">What happened.</param>
-/// <param name="Key">To which key.</param>
-/// <param name="Exception">The cause of a failure, if it has one.</param>
+/// <summary>
+/// Describes an event, such as a hit, a miss or a failure, in this application instance's <c>HybridCache</c>.
+/// </summary>
+/// <param name="Kind">The kind of event.</param>
+/// <param name="Key">The cache key that the event concerns.</param>
+/// <param name="Exception">The exception that caused a failure event, or null if there is none.</param>
 public readonly record struct HybridEvent(HybridEventKind Kind, string Key, Exception? Exception = null);

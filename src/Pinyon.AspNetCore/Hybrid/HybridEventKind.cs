@@ -1,59 +1,72 @@
 namespace Pinyon;
 
-/// <summary>What can happen in a <c>HybridCache</c>. The metric <c>pinyon.hybrid.events</c> counts each.</summary>
+/// <summary>
+/// The kinds of events that a <c>HybridCache</c> reports. The metric <c>pinyon.hybrid.events</c> counts each kind.
+/// </summary>
 public enum HybridEventKind
 {
-    /// <summary>The first level answered, without asking the owner.</summary>
+    /// <summary>A read was served from the in-process (L1) cache, without contacting the key's owner.</summary>
     LocalHit,
 
-    /// <summary>The owner had the entry.</summary>
+    /// <summary>A read found the entry at the key's owner in the cluster (L2).</summary>
     Hit,
 
-    /// <summary>There was no entry, or it had expired.</summary>
+    /// <summary>A read found no entry, or only an expired entry.</summary>
     Miss,
 
-    /// <summary>A factory was called.</summary>
+    /// <summary>A factory was called to load a value.</summary>
     Load,
 
-    /// <summary>A hit began a load in the background.</summary>
+    /// <summary>A read hit an entry that is close to expiring, and started reloading it in the background.</summary>
     EagerRefresh,
 
-    /// <summary>A value was set.</summary>
+    /// <summary>A value was stored with <c>SetAsync</c>.</summary>
     Set,
 
-    /// <summary>A key was removed or expired by a call.</summary>
+    /// <summary>The application explicitly removed or expired a key.</summary>
     Removed,
 
-    /// <summary>A tag was removed, or the cache was cleared; the key is the tag, or <c>*</c>.</summary>
+    /// <summary>
+    /// The application invalidated all entries with a tag, or the whole cache. The event's key is the tag, or <c>*</c>
+    /// for the whole cache.
+    /// </summary>
     Cleared,
 
-    /// <summary>An object left the first level to make room.</summary>
+    /// <summary>An entry was evicted from the in-process (L1) cache to free space.</summary>
     Evicted,
 
-    /// <summary>A factory threw. This kind and those after it are failures.</summary>
+    /// <summary>A factory threw an exception. This kind and all kinds declared after it are failures.</summary>
     FactoryFailed,
 
-    /// <summary>A load took longer than a caller waits, or than any load may.</summary>
+    /// <summary>
+    /// A load exceeded a caller's soft or hard timeout, or <see cref="PinyonHybridCacheOptions.MaximumFactoryTime"/>.
+    /// </summary>
     FactoryTimedOut,
 
-    /// <summary>An expired value was returned in place of a load.</summary>
+    /// <summary>Fail-safe returned an expired value because the load failed or timed out.</summary>
     FailSafe,
 
-    /// <summary>An entry is of another serializer or schema version, or its serializer threw: a miss.</summary>
+    /// <summary>
+    /// A cached entry could not be deserialized: it was written with another serializer or schema version, or the
+    /// serializer threw. The read is treated as a miss.
+    /// </summary>
     Unreadable,
 
-    /// <summary>A serializer threw; the value is not cached.</summary>
+    /// <summary>The serializer threw an exception while serializing a value. The value is not cached.</summary>
     Unwritable,
 
-    /// <summary>A value is above the limit, and is not cached.</summary>
+    /// <summary>A serialized value exceeds the size limit, and is not cached.</summary>
     TooLarge,
 
-    /// <summary>A key is empty, too long or cut inside a character; nothing is cached.</summary>
+    /// <summary>A key is empty, too long or not valid Unicode. Nothing is cached under the key.</summary>
     InvalidKey,
 
-    /// <summary>The owner could not be asked; the factory runs without it.</summary>
+    /// <summary>A request to the key's owner failed. The factory runs without coordination with the cluster.</summary>
     ClusterFailed,
 
-    /// <summary><see cref="PinyonHybridCacheOptions.OnEvent"/> threw. It is not called for this kind.</summary>
+    /// <summary>
+    /// The <see cref="PinyonHybridCacheOptions.OnEvent"/> callback threw an exception. The callback is not invoked for
+    /// this kind of event.
+    /// </summary>
     HandlerFailed,
 }

@@ -6,10 +6,13 @@ using Pinyon.Versions;
 
 namespace Pinyon.AspNetCore.Hybrid;
 
-/// <summary>Counts, logs and announces what happens in one cache.</summary>
+/// <summary>
+/// Reports the events of one <c>HybridCache</c>: counts them as metrics, logs them with a rate limit, and passes them
+/// to the application's callback.
+/// </summary>
 internal sealed partial class HybridEvents
 {
-    /// <summary>Milliseconds between two lines about one kind.</summary>
+    /// <summary>The minimum time between two log messages for the same kind of event, in milliseconds.</summary>
     private const long LogInterval = 10_000;
 
     private const int LongestLoggedKey = 100;
@@ -34,26 +37,36 @@ internal sealed partial class HybridEvents
         ILogger logger,
         MonotonicTime time)
     {
-        // Shared with the group, so that its traffic and hit ratio are whole and nothing is counted twice.
+        // Share these two counters with the cache group, so that the group's traffic and hit ratio include L1 hits and
+        // factory calls without counting them twice.
         _counts[(int)HybridEventKind.LocalHit] = counters.FirstLevelHits;
         _counts[(int)HybridEventKind.Load] = counters.FactoryCalls;
-        (_meter, _logger, _time, _handler) = (meter, logger, time, options.OnEvent);
+        _meter = meter;
+        _logger = logger;
+        _time = time;
+        _handler = options.OnEvent;
         _group = new("pinyon.group", group);
         _levels = [.. Kinds.Select(kind => options.LogLevels.TryGetValue(kind, out var level) ? level : LogLevel.None)];
         _byTag = options.ReportTagMetrics
-            ? meter.CreateCounter<long>("pinyon.hybrid.tag.events", "{event}", "Events of HybridCache, by tag.")
+            ? meter.CreateCounter<long>("pinyon.hybrid.tag.events", "{event}", "HybridCache events, by entry tag.")
             : null;
         meter.CreateObservableCounter(
             "pinyon.hybrid.events",
             () => Kinds.Select(kind => new Measurement<long>(_counts[(int)kind].Value, _group, NameOf(kind))),
             "{event}",
-            "Hits, loads, writes and failures of HybridCache.");
+            "Number of HybridCache events, such as hits, misses, loads, writes and failures, by kind.");
     }
 
-    /// <summary>Publishes a figure of this cache.</summary>
+    /// <summary>
+    /// Creates an observable up-down counter that reports the result of <paramref name="read"/>, tagged with the name
+    /// of this cache's group.
+    /// </summary>
     public void Observe(string name, Func<long> read, string unit, string description) =>
         _meter.CreateObservableUpDownCounter(name, () => new Measurement<long>(read(), _group), unit, description);
 
+    /// <summary>
+    /// Counts an event, and also logs it and invokes the application's callback if those are configured.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Note(HybridEventKind kind, string key, IEnumerable<string>? tags = null, Exception? fault = null)
     {
@@ -67,15 +80,16 @@ internal sealed partial class HybridEvents
 
     private static string AdviceOf(HybridEventKind kind) => kind switch
     {
-        HybridEventKind.TooLarge => "The value is not cached; see MaximumPayloadBytes and MemoryBytes. ",
-        HybridEventKind.InvalidKey => "Nothing is cached: a key has 1 to MaximumKeyLength whole characters. ",
-        HybridEventKind.Unreadable => "It counts as a miss; that is normal while two versions run side by side. ",
-        HybridEventKind.Unwritable => "The value is not cached; register a serializer for its type. ",
-        HybridEventKind.ClusterFailed => "The call goes on without the cluster. ",
+        HybridEventKind.TooLarge => "The value is not cached. Increase MaximumPayloadBytes or MemoryBytes. ",
+        HybridEventKind.InvalidKey => "Nothing is cached. Use 1 to MaximumKeyLength characters of valid Unicode. ",
+        HybridEventKind.Unreadable =>
+            "The read is treated as a miss. This is expected while two application versions run side by side. ",
+        HybridEventKind.Unwritable => "The value is not cached. Register a serializer for its type. ",
+        HybridEventKind.ClusterFailed => "The call continues without the cluster. Check the health of the members. ",
         _ => "",
     };
 
-    [LoggerMessage(EventId = 600, Message = "{Kind} with the key '{Key}'. {Advice}{Count} so far.")]
+    [LoggerMessage(EventId = 600, Message = "HybridCache event {Kind} for the key '{Key}'. {Advice}{Count} so far.")]
     private partial void Happened(
         LogLevel level, HybridEventKind kind, string key, string advice, long count, Exception? fault);
 
@@ -101,10 +115,11 @@ internal sealed partial class HybridEvents
     {
         var kind = (int)happened.Kind;
         if (_levels[kind] is LogLevel.None) return;
-        (long now, long due) = (_time.Now, Volatile.Read(ref _logAt[kind]));
+        long now = _time.Now;
+        long due = Volatile.Read(ref _logAt[kind]);
         if (now < due || Interlocked.CompareExchange(ref _logAt[kind], now + LogInterval, due) != due) return;
 
-        // Keys come from requests, and must not forge lines.
+        // Keys can come from client requests. Truncate the key and replace control characters to prevent log injection.
         string key = string.Concat(happened.Key.Take(LongestLoggedKey).Select(c => char.IsControl(c) ? '?' : c));
         string advice = AdviceOf(happened.Kind);
         Happened(_levels[kind], happened.Kind, key, advice, _counts[kind].Value, happened.Exception);

@@ -2,9 +2,14 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Pinyon;
 
-/// <summary>Lets a factory decide how its value is cached, and ask its origin whether the last one still holds.
+/// <summary>
+/// The context that is passed to a <c>HybridCache</c> factory. The factory can use it to change how the new value is
+/// cached, and to make a conditional request to the origin with the ETag or modification time of the previous value.
 /// </summary>
-/// <remarks>The first four members are those of <c>HybridCacheEntryContext</c> in .NET 11.</remarks>
+/// <remarks>
+/// <see cref="Expiration"/>, <see cref="LocalCacheExpiration"/>, <see cref="Flags"/> and <see cref="LocalSize"/> match
+/// the members of <c>HybridCacheEntryContext</c> in .NET 11.
+/// </remarks>
 public sealed class PinyonEntryContext
 {
     private readonly PinyonEntryOptions _options;
@@ -15,8 +20,10 @@ public sealed class PinyonEntryContext
     {
         ArgumentNullException.ThrowIfNull(options);
         _options = options;
-        (Expiration, LocalCacheExpiration) = (options.Expiration, options.LocalCacheExpiration);
-        (Flags, LocalSize) = (options.Flags, options.LocalSize);
+        Expiration = options.Expiration;
+        LocalCacheExpiration = options.LocalCacheExpiration;
+        Flags = options.Flags;
+        LocalSize = options.LocalSize;
     }
 
     /// <inheritdoc cref="PinyonEntryOptions.Expiration"/>
@@ -25,25 +32,38 @@ public sealed class PinyonEntryContext
     /// <inheritdoc cref="PinyonEntryOptions.LocalCacheExpiration"/>
     public TimeSpan? LocalCacheExpiration { get; set; }
 
-    /// <summary>Which levels are written. The factory can only turn the cluster off, not on.</summary>
+    /// <summary>
+    /// Flags that control whether the new value is written to the in-process (L1) cache and to the cluster (L2). The
+    /// factory can disable the write to the cluster, but cannot enable it if the call disabled it.
+    /// </summary>
     public HybridCacheEntryFlags? Flags { get; set; }
 
     /// <inheritdoc cref="PinyonEntryOptions.LocalSize"/>
     public long? LocalSize { get; set; }
 
-    /// <summary>The origin's name for the last value, on whichever instance it was loaded. Set it for the new one.
+    /// <summary>
+    /// The origin's ETag for the previous value, regardless of which application instance loaded that value. The
+    /// factory sets this property to the ETag of the new value.
     /// </summary>
     public string? ETag { get; set; }
 
-    /// <summary>When the last value was changed at its origin. Set it for the new one.</summary>
+    /// <summary>
+    /// The time at which the previous value was last modified at its origin. The factory sets this property to the
+    /// modification time of the new value.
+    /// </summary>
     public DateTimeOffset? LastModified { get; set; }
 
-    /// <summary>Whether there is a last value: fail-safe has kept it, or this is an eager refresh.</summary>
+    /// <summary>
+    /// Whether a previous value is available through <see cref="NotModified{T}"/>. This is the case during an eager
+    /// refresh, and when fail-safe has retained an expired value.
+    /// </summary>
     public bool HasStaleValue { get; internal init; }
 
     internal object? StaleValue { get; init; }
 
-    /// <summary>The options of the call, with what the factory has changed.</summary>
+    /// <summary>
+    /// The entry options of the call, overridden by any changes that the factory made through this context.
+    /// </summary>
     internal PinyonEntryOptions Options => new PinyonEntryOptions
     {
         Expiration = Expiration,
@@ -52,9 +72,15 @@ public sealed class PinyonEntryContext
         LocalSize = LocalSize,
     }.Or(_options);
 
-    /// <summary>The last value. Return it if the origin says that it still holds; its expiration begins anew.</summary>
-    /// <exception cref="InvalidOperationException">There is none (<see cref="HasStaleValue"/>).</exception>
+    /// <summary>
+    /// Returns the previous value. A factory returns this result when the origin reports that the value has not
+    /// changed; the value is then cached again with a new expiration.
+    /// </summary>
+    /// <typeparam name="T">The type of the cached value.</typeparam>
+    /// <exception cref="InvalidOperationException">
+    /// There is no previous value. Check <see cref="HasStaleValue"/> first.
+    /// </exception>
     public T NotModified<T>() => HasStaleValue
         ? (T)StaleValue!
-        : throw new InvalidOperationException($"There is no last value: check {nameof(HasStaleValue)} first.");
+        : throw new InvalidOperationException($"There is no previous value. Check {nameof(HasStaleValue)} first.");
 }

@@ -4,93 +4,149 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Pinyon;
 
-/// <summary>All that <see cref="HybridCacheEntryOptions"/> says, and more. Pass it wherever those are taken.</summary>
+/// <summary>
+/// Options for one <c>HybridCache</c> entry. They extend <see cref="HybridCacheEntryOptions"/> with fail-safe, eager
+/// refresh, jitter and factory timeouts, and convert to that type implicitly.
+/// </summary>
 /// <remarks>
-/// What is null comes from the options of the key's prefix, then from the cache's defaults. Keep an instance in a
-/// static field: its first use costs more than a hit. Other implementations of the cache see the standard options only.
+/// A property that is null takes its value from the options for the key's prefix, and then from the cache's default
+/// options. Store an instance in a static field, because its first conversion costs more than a cache hit. Other
+/// <c>HybridCache</c> implementations see only the standard options.
 /// </remarks>
+/// <example>
+/// <code>
+/// static readonly PinyonEntryOptions Options = new()
+/// {
+///     Expiration = TimeSpan.FromMinutes(1),
+///     IsFailSafeEnabled = true,
+/// };
+///
+/// Product product = await cache.GetOrCreateAsync("product:1", LoadProductAsync, Options);
+/// </code>
+/// </example>
 public sealed class PinyonEntryOptions
 {
-    // The standard type is sealed. Its instances lead back to ours through this table, so no overload is needed twice.
+    // HybridCacheEntryOptions is sealed and cannot be extended. This table maps each converted instance back to the
+    // Pinyon options that it came from, so the cache's methods need no extra overloads.
     private static readonly ConditionalWeakTable<HybridCacheEntryOptions, PinyonEntryOptions> Extended = [];
 
     private HybridCacheEntryOptions? _standard;
 
-    /// <summary>How long the entry is returned; default 5 minutes. With zero or less nothing is cached.</summary>
+    /// <summary>
+    /// The time after which the entry expires. The default is 5 minutes. If the value is zero or negative, nothing is
+    /// cached.
+    /// </summary>
     public TimeSpan? Expiration { get; init; }
 
     /// <summary>
-    /// How long an instance keeps the object, never beyond the entry's life, which is the default. Lower saves memory;
-    /// it is not needed for freshness.
+    /// The maximum time for which an application instance retains the object in its in-process (L1) cache. The default,
+    /// and the upper limit, is the lifetime of the entry. A lower value saves memory, but is not needed for freshness
+    /// because writes invalidate the L1 caches of all instances.
     /// </summary>
     public TimeSpan? LocalCacheExpiration { get; init; }
 
-    /// <summary>Which levels are read and written.</summary>
+    /// <summary>Flags that disable reading from or writing to the in-process (L1) cache or the cluster (L2).</summary>
     public HybridCacheEntryFlags? Flags { get; init; }
 
-    /// <summary>Bytes that the object counts for in the first level; default: those of its serialized form.</summary>
+    /// <summary>
+    /// The size, in bytes, that the object counts towards the limit of the in-process (L1) cache. The default is the
+    /// size of the serialized value.
+    /// </summary>
     public long? LocalSize { get; init => field = Within(value, 0, int.MaxValue); }
 
     /// <summary>
-    /// Raise it when a type changes so that its older form must not be read; default 0. An entry of another version is
-    /// a miss.
+    /// The version of the value's serialized form. The default is 0. Increase it when the type changes so that old
+    /// entries must not be deserialized; an entry with a different version is treated as a miss.
     /// </summary>
     public int? SchemaVersion { get; init; }
 
-    /// <summary>The most that is added to the expiration at random, so that entries do not expire together.</summary>
+    /// <summary>
+    /// The maximum random duration that is added to <see cref="Expiration"/>, so that entries that were created
+    /// together do not expire together. By default there is no jitter.
+    /// </summary>
     public TimeSpan? JitterMaxDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
     /// <summary>
-    /// The part of the expiration, 0 to 1, after which a hit runs the factory in the background, on one instance of the
-    /// cluster; default 1: never. The factory then outlives its caller, and must not use the caller's scoped services.
+    /// The fraction of <see cref="Expiration"/>, from 0 to 1, after which a cache hit also reloads the value in the
+    /// background, on one instance in the cluster. The default is 1, which disables eager refresh.
     /// </summary>
+    /// <remarks>
+    /// A background factory outlives the call that started it, so it must not use that caller's scoped services.
+    /// </remarks>
     public double? EagerRefreshThreshold { get; init => field = Within(value, 0, 1); }
 
-    /// <summary>Whether an expired value is kept, and returned when the factory fails; default no.</summary>
+    /// <summary>
+    /// Whether an expired value is retained, and returned when the factory fails to load a new one. The default is
+    /// false.
+    /// </summary>
     public bool? IsFailSafeEnabled { get; init; }
 
-    /// <summary>The age up to which fail-safe returns a value; default one day.</summary>
+    /// <summary>
+    /// The maximum age of an expired value that fail-safe may return, measured from when the value was stored. The
+    /// default is one day.
+    /// </summary>
     public TimeSpan? FailSafeMaxDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
-    /// <summary>How long after a failure no instance runs the factory again; default 30 s.</summary>
+    /// <summary>
+    /// How long after a factory failure all instances keep returning the expired value without calling the factory
+    /// again. The default is 30 seconds.
+    /// </summary>
     public TimeSpan? FailSafeThrottleDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
-    /// <summary>Whether a read without a factory returns an expired value that fail-safe keeps; default no.</summary>
+    /// <summary>
+    /// Whether a read without a factory returns an expired value that fail-safe has retained. The default is false.
+    /// </summary>
     public bool? AllowStaleOnReadOnly { get; init; }
 
-    /// <summary>How long a caller waits for a load if fail-safe has a value for it; default: no limit.</summary>
+    /// <summary>
+    /// How long a caller waits for the factory when fail-safe has an expired value. After this time, the caller
+    /// receives the expired value. By default there is no limit.
+    /// </summary>
     public TimeSpan? FactorySoftTimeout { get; init => field = WaitOf(value); }
 
     /// <summary>
-    /// How long a caller waits for a load in any case; default: no limit. Without a value of fail-safe it then gets a
-    /// <see cref="TimeoutException"/>.
+    /// The maximum time that a caller waits for the factory. After this time, the caller receives the expired value if
+    /// fail-safe has one, and a <see cref="TimeoutException"/> otherwise. By default there is no limit.
     /// </summary>
     public TimeSpan? FactoryHardTimeout { get; init => field = WaitOf(value); }
 
-    /// <summary>Whether a load goes on, and is cached, after its callers have timed out; default yes.</summary>
+    /// <summary>
+    /// Whether the factory keeps running, and its result is cached, after all of its callers have timed out. The
+    /// default is true.
+    /// </summary>
     public bool? AllowTimedOutFactoryBackgroundCompletion { get; init; }
 
-    /// <summary>The standard options, by which Pinyon finds these again.</summary>
+    /// <summary>
+    /// Converts Pinyon's entry options to <see cref="HybridCacheEntryOptions"/>. When the result is passed to Pinyon's
+    /// cache, the cache recovers the original options, including the non-standard ones.
+    /// </summary>
     [return: NotNullIfNotNull(nameof(options))]
     public static implicit operator HybridCacheEntryOptions?(PinyonEntryOptions? options) =>
         options is null ? null : options._standard ??= options.ToStandard();
 
-    /// <summary>The options that standard ones stand for.</summary>
+    /// <summary>
+    /// Converts <see cref="HybridCacheEntryOptions"/> to Pinyon's entry options. If the argument was itself converted
+    /// from Pinyon's options, returns that original instance.
+    /// </summary>
     [return: NotNullIfNotNull(nameof(options))]
-    public static implicit operator PinyonEntryOptions?(HybridCacheEntryOptions? options) =>
-        options is null ? null
-        : Extended.TryGetValue(options, out PinyonEntryOptions? extended) ? extended
-        : new PinyonEntryOptions
+    public static implicit operator PinyonEntryOptions?(HybridCacheEntryOptions? options)
+    {
+        if (options is null) return null;
+        if (Extended.TryGetValue(options, out PinyonEntryOptions? extended)) return extended;
+        return new PinyonEntryOptions
         {
             Expiration = options.Expiration,
             LocalCacheExpiration = options.LocalCacheExpiration,
             Flags = options.Flags,
             LocalSize = options.LocalSize,
         };
+    }
 
     internal bool Has(HybridCacheEntryFlags flag) => (Flags & flag) == flag;
 
-    /// <summary>These options, and the others' where these say nothing.</summary>
+    /// <summary>
+    /// Returns a copy of these options in which each null property takes its value from <paramref name="other"/>.
+    /// </summary>
     internal PinyonEntryOptions Or(PinyonEntryOptions other) => new()
     {
         Expiration = Expiration ?? other.Expiration,

@@ -2,60 +2,85 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon;
 
-/// <summary>The limits and defaults of one <c>HybridCache</c>.</summary>
+/// <summary>Options for one <c>HybridCache</c>: size limits, default entry options and event reporting.</summary>
 public sealed class PinyonHybridCacheOptions
 {
-    /// <summary>A character has up to three bytes in UTF-8.</summary>
+    /// <summary>
+    /// The upper limit for <see cref="MaximumKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
+    /// </summary>
     private const int LongestKey = CacheKey.MaxLength / 3;
 
     private const long LongestPayload = 64 << 20;
 
-    /// <summary>Removals are remembered for ten minutes, and a load must not outlast one (R8).</summary>
+    /// <summary>
+    /// The upper limit for <see cref="MaximumFactoryTime"/>. Tombstones are retained for ten minutes, and a load that
+    /// ran longer could store a value that was removed while it ran.
+    /// </summary>
     private static readonly TimeSpan LongestFactory = TimeSpan.FromMinutes(9);
 
-    /// <summary>What holds where neither a call nor its key's prefix says otherwise.</summary>
+    /// <summary>
+    /// The entry options that apply when neither the call nor <see cref="EntryOptionsByPrefix"/> sets a value.
+    /// </summary>
     public PinyonEntryOptions? DefaultEntryOptions { get; set; }
 
-    /// <summary>Options for the keys that begin with a text. Of several that fit, the longest counts.</summary>
+    /// <summary>
+    /// Default entry options for keys that start with a given prefix. If several prefixes match a key, only the longest
+    /// one applies.
+    /// </summary>
     public IDictionary<string, PinyonEntryOptions> EntryOptionsByPrefix { get; } =
         new Dictionary<string, PinyonEntryOptions>(StringComparer.Ordinal);
 
-    /// <summary>The most characters of a key, 1 to 21,845; default 1,024. Longer ones are not cached.</summary>
+    /// <summary>
+    /// The maximum length of a key in characters, from 1 to 21,845. The default is 1,024. Values with longer keys are
+    /// not cached.
+    /// </summary>
     public int MaximumKeyLength { get; set; } = 1024;
 
-    /// <summary>The most bytes of a serialized value, up to 64 MB; default 1 MB. Larger ones are returned, and not
-    /// cached.</summary>
+    /// <summary>
+    /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 1 MB. A larger value is returned to
+    /// the caller but not cached.
+    /// </summary>
     public long MaximumPayloadBytes { get; set; } = 1 << 20;
 
-    /// <summary>The most objects in the first level; default 100,000, 0: none. Higher asks owners less often, at the
-    /// expense of work for the garbage collector.</summary>
+    /// <summary>
+    /// The maximum number of entries in the in-process (L1) cache. The default is 100,000, and 0 disables the L1 cache.
+    /// A higher limit means fewer requests to other nodes, but more work for the garbage collector.
+    /// </summary>
     public int MaximumLocalEntries { get; set; } = 100_000;
 
     /// <summary>
-    /// The most bytes in the first level; default 64 MB. An object counts with its
-    /// <see cref="PinyonEntryOptions.LocalSize"/> or its serialized bytes, its key, and 400 bytes of bookkeeping.
+    /// The maximum size of the in-process (L1) cache in bytes. The default is 64 MB. The size of an entry is its
+    /// <see cref="PinyonEntryOptions.LocalSize"/> or serialized size, plus its key, plus 400 bytes of overhead.
     /// </summary>
     public long MaximumLocalBytes { get; set; } = 64 << 20;
 
     /// <summary>
-    /// How long a load may take, up to 9 minutes; default 100 s. Then its factory is cancelled, and its callers get a
-    /// <see cref="TimeoutException"/>. This also ends factories that wait for each other across instances.
+    /// The maximum time that a factory may run, up to 9 minutes. The default is 100 seconds. After this time the
+    /// factory is cancelled, and its callers receive a <see cref="TimeoutException"/>. The limit also breaks deadlocks
+    /// between factories that wait for each other on different instances.
     /// </summary>
     public TimeSpan MaximumFactoryTime { get; set; } = TimeSpan.FromSeconds(100);
 
-    /// <summary>Whether events are also counted by tag; default no. Each tag becomes a time series.</summary>
+    /// <summary>
+    /// Whether cache events are also counted per entry tag, in the metric <c>pinyon.hybrid.tag.events</c>. The default
+    /// is false, because each tag creates its own time series.
+    /// </summary>
     public bool ReportTagMetrics { get; set; }
 
-    /// <summary>Called for each event of this instance, on the thread that causes it; must be quick. What it throws is
-    /// logged.</summary>
+    /// <summary>
+    /// A callback that is invoked for each cache event in this application instance. It runs on the thread that caused
+    /// the event, so it must return quickly. Exceptions that it throws are caught and logged.
+    /// </summary>
     public Action<HybridEvent>? OnEvent { get; set; }
 
-    /// <summary>The level at which each kind of event is logged, at most once in ten seconds. Failures are warnings by
-    /// default, and other kinds are not logged.</summary>
+    /// <summary>
+    /// The log level for each kind of cache event. Each kind is logged at most once every ten seconds. By default,
+    /// failures are logged as warnings and other kinds are not logged.
+    /// </summary>
     public IDictionary<HybridEventKind, LogLevel> LogLevels { get; } = Enum.GetValues<HybridEventKind>()
         .ToDictionary(kind => kind, kind => kind >= HybridEventKind.FactoryFailed ? LogLevel.Warning : LogLevel.None);
 
-    /// <summary>Says everything that is wrong, one sentence each.</summary>
+    /// <summary>Validates these options, and returns one message per validation error.</summary>
     internal IEnumerable<string> Validate()
     {
         if (MaximumKeyLength is < 1 or > LongestKey) yield return $"MaximumKeyLength must be 1 to {LongestKey}.";

@@ -5,11 +5,16 @@ using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
-/// <summary>The series of one instrument, under the name that OpenTelemetry's exporter for Prometheus gives it.
+/// <summary>
+/// Collects the time series of one instrument and writes them in the Prometheus text format. The metric has the same
+/// name that OpenTelemetry's Prometheus exporter would give it.
 /// </summary>
 internal sealed class MetricFamily
 {
-    /// <summary>Names of members are labels, and pods come and go without end.</summary>
+    /// <summary>
+    /// The maximum number of time series per instrument. A limit is needed because member names are used as labels, and
+    /// new pods keep introducing new names.
+    /// </summary>
     private const int MaxSeries = 2000;
 
     private readonly ConcurrentDictionary<Tag[], MetricSeries> _series = new(new TagsComparer());
@@ -24,9 +29,7 @@ internal sealed class MetricFamily
     {
         _instrument = instrument;
         Type kind = instrument.GetType().GetGenericTypeDefinition();
-        _type = kind == typeof(Histogram<>) ? "histogram"
-            : kind == typeof(Counter<>) || kind == typeof(ObservableCounter<>) ? "counter"
-            : "gauge";
+        _type = GetPrometheusType(kind);
         string unit = instrument.Unit switch { "s" => "_seconds", "By" => "_bytes", _ => "" };
         _name = instrument.Name.Replace('.', '_');
         if (!_name.EndsWith(unit, StringComparison.Ordinal)) _name += unit;
@@ -35,14 +38,20 @@ internal sealed class MetricFamily
         _bounds = [.. (instrument as Histogram<double>)?.Advice?.HistogramBucketBoundaries ?? []];
     }
 
-    /// <summary>Takes a measurement; only the first one of a series allocates.</summary>
+    /// <summary>
+    /// Records a measurement in the time series that <paramref name="tags"/> identifies. Allocates only for the first
+    /// measurement of a series.
+    /// </summary>
     public void Add(double value, ReadOnlySpan<Tag> tags)
     {
         _series.GetAlternateLookup<ReadOnlySpan<Tag>>().TryGetValue(tags, out MetricSeries? series);
         (series ?? Begin(tags))?.Add(value);
     }
 
-    /// <summary>Writes all series. If there is no room for more, it drops those that are unchanged.</summary>
+    /// <summary>
+    /// Appends all time series to <paramref name="text"/>. If <see cref="MaxSeries"/> has been reached, also removes
+    /// the series that have not changed since the previous scrape.
+    /// </summary>
     public void WriteTo(StringBuilder text)
     {
         text.Append($"# HELP {_name} {_instrument.Description}\n# TYPE {_name} {_type}\n");
@@ -51,9 +60,17 @@ internal sealed class MetricFamily
         {
             bool hasChanged = series.WriteTo(text, _name);
 
-            // An observable instrument reports its whole value at each scrape.
+            // An observable instrument reports its full value at every scrape, so its series must be reset instead of
+            // accumulated.
             if (_instrument.IsObservable || (isFull && !hasChanged)) Remove(tags);
         }
+    }
+
+    private static string GetPrometheusType(Type instrumentType)
+    {
+        if (instrumentType == typeof(Histogram<>)) return "histogram";
+        bool isCounter = instrumentType == typeof(Counter<>) || instrumentType == typeof(ObservableCounter<>);
+        return isCounter ? "counter" : "gauge";
     }
 
     private MetricSeries? Begin(ReadOnlySpan<Tag> tags)

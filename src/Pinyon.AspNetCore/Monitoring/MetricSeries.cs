@@ -3,9 +3,14 @@ using static System.Globalization.CultureInfo;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
-/// <summary>The measurements with one set of labels: their sum, and for a histogram their counts by bucket.</summary>
-/// <param name="tags">The labels.</param>
-/// <param name="bounds">The upper bounds of the buckets, ascending; null: it is no histogram.</param>
+/// <summary>
+/// One Prometheus time series. Accumulates the sum of all measurements that have the same labels and, for a histogram,
+/// the count per bucket.
+/// </summary>
+/// <param name="tags">The labels that identify the series.</param>
+/// <param name="bounds">
+/// The upper bounds of the histogram buckets in ascending order, or null if the instrument is not a histogram.
+/// </param>
 internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[]? bounds)
 {
     private readonly string _labels = string.Join(',', tags.Select(LabelOf));
@@ -23,7 +28,8 @@ internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[
         while (!Interlocked.CompareExchange(ref _sum, sum + value, sum).Equals(sum));
     }
 
-    /// <returns>Whether there were measurements since the last call.</returns>
+    /// <summary>Appends this series to <paramref name="text"/> in the Prometheus text format.</summary>
+    /// <returns>True if a measurement was recorded since the previous call.</returns>
     public bool WriteTo(StringBuilder text, string name)
     {
         if (bounds is null) text.Append(InvariantCulture, $"{name}{{{_labels}}} {_sum}\n");

@@ -6,11 +6,15 @@ using Pinyon.Observation;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
-/// <summary>Answers scrapes with Pinyon's instruments. It listens from the first scrape on, so a node that is never
-/// scraped times no request (docs/decisions/0027-metrics-on-demand.md).</summary>
-/// <param name="meters">The application's meters; those of other hosts in the process are left out.</param>
-/// <param name="time">Limits how long an answer is sent.</param>
-/// <param name="stopped">Ends the listener.</param>
+/// <summary>
+/// The HTTP endpoint that serves Pinyon's metrics to Prometheus. It starts listening to the instruments at the first
+/// scrape, so a node that is never scraped does not pay for timing its requests (see decision 27).
+/// </summary>
+/// <param name="meters">
+/// The application's meter factory. Meters that other hosts in the same process created are not exported.
+/// </param>
+/// <param name="time">The clock for the timeout on sending a response.</param>
+/// <param name="stopped">Cancelled when the application has stopped, which disposes the meter listener.</param>
 internal sealed class MetricsPage(IMeterFactory meters, TimeProvider time, CancellationToken stopped)
 {
     private readonly Lock _scraping = new();

@@ -4,10 +4,14 @@ using Microsoft.Extensions.Hosting;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
-/// <summary>Whether a node should get traffic. It goes from joining to ready to draining, and never back.</summary>
+/// <summary>
+/// Reports whether a node should receive traffic, for health checks and for liveness and readiness probes. The status
+/// changes from joining to ready to draining, and never goes back.
+/// </summary>
 /// <remarks>
-/// A node answers every key in all three states. It is joining until it has its slots for the first time, so a rolling
-/// upgrade waits for that. Trouble with other members never makes it unready: all nodes would drop out together.
+/// A node serves every key in all three states. It reports joining until it has imported its slots for the first time,
+/// which makes a rolling upgrade wait for the import. Problems with other members never make a node unready, because
+/// all nodes would then leave the load balancer at the same time.
 /// </remarks>
 internal sealed class NodeHealth(PinyonNode node, IHostApplicationLifetime lifetime) : IHealthCheck
 {
@@ -15,19 +19,25 @@ internal sealed class NodeHealth(PinyonNode node, IHostApplicationLifetime lifet
 
     private bool _hasJoined;
 
-    public string Status =>
-        node.IsLeaving || lifetime.ApplicationStopping.IsCancellationRequested ? "draining"
-        : HasJoined() ? Ready
-        : "joining";
+    public string Status
+    {
+        get
+        {
+            if (node.IsLeaving || lifetime.ApplicationStopping.IsCancellationRequested) return "draining";
+            return HasJoined() ? Ready : "joining";
+        }
+    }
 
-    /// <summary>What an operator should look into; null: nothing.</summary>
+    /// <summary>
+    /// A message that describes a degraded state that an operator should investigate, or null if there is none.
+    /// </summary>
     public string? Problem => node.DisagreesOnMembers
-        ? "Other nodes use another list of members, so reads can be stale."
+        ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."
         : node.Statistics.LinksDown switch
         {
             0 => null,
-            1 => "One member cannot be reached. Others answer in its place.",
-            var count => $"{count} members cannot be reached. Others answer in their place.",
+            1 => "One member cannot be reached. Fallback nodes serve its keys.",
+            var count => $"{count} members cannot be reached. Fallback nodes serve their keys.",
         };
 
     public static Task AnswerLiveAsync(HttpContext context) => AnswerAsync(context, "live", isGood: true);

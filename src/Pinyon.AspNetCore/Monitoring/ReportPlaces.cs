@@ -2,7 +2,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
-/// <summary>Bounds the reports of one kind that are in memory: each can have megabytes, and its client may not read.
+/// <summary>
+/// Limits how many monitoring responses an endpoint builds and sends concurrently, and responds with 503 beyond the
+/// limit. A response can take megabytes of memory, and its client may never read it.
 /// </summary>
 internal sealed class ReportPlaces(TimeProvider time)
 {

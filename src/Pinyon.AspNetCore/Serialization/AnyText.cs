@@ -7,11 +7,16 @@ using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Makes a key or tag of any string, as the interfaces of .NET allow.</summary>
-/// <remarks>One that is empty, too long or not valid Unicode is replaced by its SHA-256.</remarks>
+/// <summary>
+/// Converts arbitrary strings, which the .NET caching interfaces allow, to valid cache keys and tags.
+/// </summary>
+/// <remarks>A string that is empty, too long or not valid Unicode is replaced by its SHA-256 hash.</remarks>
 internal static class AnyText
 {
-    /// <summary>No text begins with this byte, so no text has the key of a hash.</summary>
+    /// <summary>
+    /// The first byte of a hashed key. Valid UTF-8 never contains this byte, so a hashed key cannot collide with an
+    /// ordinary key.
+    /// </summary>
     private const byte NotUtf8 = 0xFF;
 
     public static CacheKey KeyOf(string key) =>
@@ -23,7 +28,10 @@ internal static class AnyText
         return Fits(tag, PeerItem.MaxTagLength) && tag[0] != '\0' ? tag : Convert.ToHexString(HashOf(tag));
     }
 
-    /// <summary>An entry with more tags than it can have is removed with any tag.</summary>
+    /// <summary>
+    /// Converts the distinct <paramref name="tags"/> to valid tags. If there are more tags than an entry can have,
+    /// returns a wildcard tag instead, so that removing any tag invalidates the entry.
+    /// </summary>
     public static string[] TagsOf(IEnumerable<string> tags)
     {
         string[] first = [.. tags.Distinct(StringComparer.Ordinal).Take(PeerItem.MaxTags + 1).Select(TagOf)];

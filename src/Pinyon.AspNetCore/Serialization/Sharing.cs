@@ -1,14 +1,18 @@
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>How callers get a cached value, so that none sees what another one changes in it.</summary>
+/// <summary>
+/// Specifies how a cached object is returned to each caller, so that no caller sees another caller's modifications.
+/// </summary>
 internal enum Sharing
 {
-    /// <summary>Each gets an object that is deserialized for it.</summary>
+    /// <summary>Each caller receives a newly deserialized object.</summary>
     Deserialize,
 
-    /// <summary>Each gets a shallow copy: nothing that the object refers to can change.</summary>
+    /// <summary>
+    /// Each caller receives a shallow copy. This is safe because all fields of the object have immutable types.
+    /// </summary>
     Clone,
 
-    /// <summary>All get the same one: it cannot change.</summary>
+    /// <summary>All callers receive the same instance. This is safe because the type is immutable.</summary>
     SameInstance,
 }

@@ -4,17 +4,26 @@ using Pinyon.Routing;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Values of one type as bytes, and back. Both ways throw what their serializer throws.</summary>
-/// <param name="name">Names the format, alike in all processes.</param>
-/// <param name="write">Serializes.</param>
-/// <param name="read">Deserializes.</param>
+/// <summary>
+/// Serializes and deserializes the cached values of one type. Exceptions from the underlying serializer propagate to
+/// the caller.
+/// </summary>
+/// <param name="name">The name of the serialization format. It must be the same in every process.</param>
+/// <param name="write">Serializes a value to a buffer writer.</param>
+/// <param name="read">Deserializes a value from bytes.</param>
 internal sealed class ValueCodec<T>(
     string name, Action<T, IBufferWriter<byte>> write, Func<ReadOnlyMemory<byte>, T> read)
 {
-    /// <summary>The format, as payloads name it.</summary>
+    /// <summary>
+    /// The hash of the format name. It is stored in each payload's header, so that a reader can detect a value that
+    /// another serializer wrote.
+    /// </summary>
     public uint Id { get; } = (uint)MemberHash.Of(Encoding.UTF8.GetBytes(name));
 
-    /// <summary>How one value is given to many callers.</summary>
+    /// <summary>
+    /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
+    /// deserialized again.
+    /// </summary>
     public Sharing Sharing { get; } = Sharings.Of<T>();
 
     public void Write(T value, IBufferWriter<byte> target) => write(value, target);

@@ -11,20 +11,29 @@ using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Finds the serializer of each type, once.</summary>
+/// <summary>Selects the serializer for each type of cached value, and caches the selection.</summary>
 /// <remarks>
-/// In this order: the service <see cref="IHybridCacheSerializer{T}"/>; text and bytes as they are; the services
-/// <see cref="IHybridCacheSerializerFactory"/>, the last one first; JSON.
+/// The first of these that applies is used:
+/// <list type="number">
+/// <item>A registered <see cref="IHybridCacheSerializer{T}"/> service.</item>
+/// <item>For strings, UTF-8; for byte arrays, the bytes themselves.</item>
+/// <item>The registered <see cref="IHybridCacheSerializerFactory"/> services, starting with the last one
+/// registered.</item>
+/// <item>JSON.</item>
+/// </list>
 /// </remarks>
 internal sealed class ValueCodecs(IServiceProvider services)
 {
-    /// <summary>The key of the services that describe JSON; Microsoft's implementation looks there too.</summary>
+    /// <summary>
+    /// The service key under which JSON serializer options and contexts are registered. Microsoft's HybridCache
+    /// implementation looks up its options under the same key.
+    /// </summary>
     public static readonly Type JsonKey = typeof(IHybridCacheSerializer<>);
 
     private readonly ConcurrentDictionary<Type, object> _codecs = new();
     private readonly JsonSerializerOptions _json = JsonOf(services, JsonKey) ?? Completed(new()
     {
-        IncludeFields = true,   // tuples have nothing else
+        IncludeFields = true, // Value tuples have only fields, and would otherwise be serialized as empty objects.
     });
 
     public ValueCodec<T> Of<T>() =>
@@ -44,7 +53,8 @@ internal sealed class ValueCodecs(IServiceProvider services)
         return options;
     }
 
-    // Only the name of the serializer's type: its assembly's version changes with every release.
+    // Identify the format by the serializer's simple type name. The assembly-qualified name contains a version, which
+    // changes with every release.
     private static ValueCodec<T> Custom<T>(IHybridCacheSerializer<T> serializer) =>
         new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)));
 
@@ -74,7 +84,8 @@ internal sealed class ValueCodecs(IServiceProvider services)
         return Json<T>(JsonOf(services, typeof(IHybridCacheSerializer<T>)) ?? generated?.Options ?? _json);
     }
 
-    // A type that JSON cannot describe fails when it is written, like any other value that cannot be.
+    // The JSON type information is looked up on each use, so an unsupported type fails when a value is written, like
+    // any other serialization error.
     private static ValueCodec<T> Json<T>(JsonSerializerOptions options) => new(
         "json",
         (value, target) =>

@@ -1,12 +1,22 @@
 namespace Pinyon;
 
-/// <summary>A service that gets the missing objects of a <see cref="TypedGroup{T}"/>, at their key's owner.</summary>
-/// <remarks>Each load gets its own scope. What it throws reaches all callers as a <see cref="CacheException"/>.
+/// <summary>
+/// Loads an object that is missing from a <see cref="TypedGroup{T}"/>. The loader runs on the node that owns the key.
+/// </summary>
+/// <typeparam name="T">The type of the cached objects.</typeparam>
+/// <remarks>
+/// Each load runs in its own dependency injection scope. If the loader throws, every caller that waits for the key
+/// receives a <see cref="CacheException"/>.
 /// </remarks>
 public interface ITypedLoader<T>
     where T : class
 {
-    /// <summary>Gets the object of a key from its origin.</summary>
-    /// <returns>Null: there is none, which is remembered for <see cref="GroupOptions.NotFoundTimeToLive"/>.</returns>
+    /// <summary>Loads the object for a key from its origin, such as a database.</summary>
+    /// <param name="key">The key that is missing from the cache.</param>
+    /// <param name="cancellationToken">Cancels the load.</param>
+    /// <returns>
+    /// The object, or null if the origin has none. A null result is cached for
+    /// <see cref="GroupOptions.NotFoundTimeToLive"/>.
+    /// </returns>
     ValueTask<T?> LoadAsync(string key, CancellationToken cancellationToken);
 }

@@ -2,19 +2,27 @@ using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon;
 
-/// <summary>A group whose values are objects of one type.</summary>
+/// <summary>A strongly typed view of a cache group that serializes and deserializes its values.</summary>
+/// <typeparam name="T">The type of the cached objects.</typeparam>
 /// <remarks>
-/// They are stored as their serializer writes them, JSON by default, so other languages can read them. What the
-/// serializer throws reaches the caller; give a type that changes incompatibly a new group or new keys.
+/// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
+/// them. Serializer exceptions propagate to the caller. When a type changes incompatibly, use a new group or new keys
+/// for it.
 /// </remarks>
 public sealed class TypedGroup<T>
     where T : class
 {
     private readonly ValueCodec<T> _codec;
 
-    internal TypedGroup(Group group, ValueCodec<T> codec) => (Untyped, _codec) = (group, codec);
+    internal TypedGroup(Group group, ValueCodec<T> codec)
+    {
+        Untyped = group;
+        _codec = codec;
+    }
 
-    /// <summary>The same group as bytes, for tags, conditions, scans and statistics.</summary>
+    /// <summary>
+    /// The underlying cache group, whose values are bytes. Use it for tags, conditional writes, scans and statistics.
+    /// </summary>
     public Group Untyped { get; }
 
     /// <inheritdoc cref="Group.GetAsync"/>

@@ -4,7 +4,10 @@ using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>Judges the key of a call, and completes its options.</summary>
+/// <summary>
+/// Validates the key of a cache call, and merges the call's entry options with the options for the key's prefix and the
+/// cache's defaults.
+/// </summary>
 internal sealed class CallRules
 {
     private const HybridCacheEntryFlags SkipsLocal = HybridCacheEntryFlags.DisableLocalCacheRead;
@@ -17,7 +20,8 @@ internal sealed class CallRules
 
     public CallRules(PinyonHybridCacheOptions options, HybridEvents events)
     {
-        (_events, _longestKey) = (events, options.MaximumKeyLength);
+        _events = events;
+        _longestKey = options.MaximumKeyLength;
         _defaults = options.DefaultEntryOptions ?? new PinyonEntryOptions();
         _prefixes = [.. options.EntryOptionsByPrefix
             .OrderByDescending(static pair => pair.Key.Length)
@@ -25,7 +29,9 @@ internal sealed class CallRules
         _anySkipsLocal = _defaults.Has(SkipsLocal) || Array.Exists(_prefixes, each => each.Options.Has(SkipsLocal));
     }
 
-    /// <summary>Whether a call may be answered by the first level. Allocates nothing.</summary>
+    /// <summary>
+    /// Returns true if the effective flags of a call allow reading from the in-process (L1) cache. Does not allocate.
+    /// </summary>
     public bool ReadsLocal(string key, HybridCacheEntryOptions? options) => options?.Flags is { } flags
         ? (flags & SkipsLocal) != SkipsLocal
         : !_anySkipsLocal || !DefaultsOf(key).Has(SkipsLocal);
@@ -33,7 +39,10 @@ internal sealed class CallRules
     public PinyonEntryOptions OptionsOf(string key, PinyonEntryOptions? own) =>
         own?.Or(DefaultsOf(key)) ?? DefaultsOf(key);
 
-    /// <returns>Null: nothing can be cached under that key.</returns>
+    /// <summary>
+    /// Validates <paramref name="key"/> and creates a <see cref="HybridCall"/> with the effective entry options.
+    /// </summary>
+    /// <returns>The call, or null if the key is invalid and nothing can be cached under it.</returns>
     public HybridCall? CallOf(string key, PinyonEntryOptions? own, IEnumerable<string>? tags)
     {
         ArgumentNullException.ThrowIfNull(key);

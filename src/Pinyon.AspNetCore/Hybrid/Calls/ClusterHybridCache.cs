@@ -10,10 +10,13 @@ using Pinyon.Observation;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>A <see cref="HybridCache"/> whose second level is the cluster. Hits end here.</summary>
+/// <summary>
+/// Pinyon's implementation of <see cref="HybridCache"/>, with an in-process L1 cache and the cluster as L2. This class
+/// serves L1 hits itself, and delegates all other calls to <see cref="HybridReads"/> and <see cref="HybridWrites"/>.
+/// </summary>
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
-    /// <summary>Removals of one call that are under way at a time.</summary>
+    /// <summary>The maximum number of keys or tags that one batch removal processes concurrently.</summary>
     private const int MostRemovals = 64;
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(10);
@@ -41,7 +44,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         var payloads = new Payloads(services.GetRequiredService<ValueCodecs>(), options.MaximumPayloadBytes, _events);
         var levels = new BothLevels(_first, second, payloads, _events);
         var parts = new HybridParts(levels, _events, options.MaximumFactoryTime, _disposed.Token);
-        (_reads, _writes) = (new HybridReads(parts), new HybridWrites(parts));
+        _reads = new HybridReads(parts);
+        _writes = new HybridWrites(parts);
         using AsyncFlowControl ofNoRequest = ExecutionContext.SuppressFlow();
         _sweep = parts.Time.CreateTimer(_ => Sweep(levels.Now), state: null, SweepInterval, SweepInterval);
     }
@@ -144,7 +148,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _disposed.Cancel();
     }
 
-    // Methods of their own, so that a hit allocates no closure.
+    // The lambdas are created in separate methods, so that the callers do not allocate a closure on a cache hit.
     private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> Bind<TState, T>(
         TState state, Func<TState, CancellationToken, ValueTask<T>> factory) => (_, token) => factory(state, token);
 
@@ -171,7 +175,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         value = default!;
         if (entry is not LocalValue<T> typed || cancellationToken.IsCancellationRequested) return false;
         if (!entry.IsHit(_time.Latest) || !_rules.ReadsLocal(entry.Key, options)) return false;
-        _events.Note(HybridEventKind.LocalHit, entry.Key, tags);   // first: an atomic add would wait for the copying
+        // Count the hit before copying the value. In the opposite order, the atomic increment would stall until the
+        // copy's writes have completed.
+        _events.Note(HybridEventKind.LocalHit, entry.Key, tags);
         return typed.TryRead(out value);
     }
 

@@ -3,13 +3,20 @@ using Pinyon.Versions;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>An upper bound of the node's time that is cheap to read.</summary>
+/// <summary>
+/// A clock that is cheaper to read than the node's precise clock, and returns an upper bound on the current time.
+/// </summary>
 /// <remarks>
-/// The exact clock would be half of the cost of a hit. The system's tick count lags it by a few milliseconds, so a
-/// margin is added; what ends within the margin is judged by the exact clock. It goes on while the process is frozen.
+/// Reading the precise clock would account for half the cost of an L1 cache hit, so this class reads the system tick
+/// count instead. The tick count lags by a few milliseconds, so a safety margin is added. An entry that expires within
+/// the margin takes the slow path, which uses the precise clock. The tick count keeps advancing while the process is
+/// frozen.
 /// </remarks>
-/// <param name="exact">The node's time.</param>
-/// <param name="source">Where that comes from. Virtual time has no tick count.</param>
+/// <param name="exact">The node's precise clock.</param>
+/// <param name="source">
+/// The time provider behind the precise clock. The tick count is used only with the system's provider, because virtual
+/// time has none.
+/// </param>
 [SuppressMessage("ApiDesign", "RS0030", Justification = "Only beside the system's own TimeProvider.")]
 internal sealed class CoarseTime(MonotonicTime exact, TimeProvider source)
 {
@@ -18,12 +25,19 @@ internal sealed class CoarseTime(MonotonicTime exact, TimeProvider source)
     private readonly bool _hasTicks = source == TimeProvider.System;
     private long _offset = OffsetOf(exact);
 
-    /// <summary>The present, or a little later.</summary>
+    /// <summary>
+    /// The current time in milliseconds on the node's clock, or a slightly later time. It is never earlier than the
+    /// precise time.
+    /// </summary>
     public long Latest => _hasTicks ? Environment.TickCount64 + Volatile.Read(ref _offset) : exact.Now;
 
-    /// <summary>Call it now and then: the two clocks may drift apart.</summary>
+    /// <summary>
+    /// Recomputes the offset between the system tick count and the precise clock. Call this periodically, because the
+    /// two clocks can drift apart.
+    /// </summary>
     public void Align() => Volatile.Write(ref _offset, OffsetOf(exact));
 
-    // Ticks first: a pause between the two readings makes the bound higher.
+    // Read the tick count before the precise clock. A pause between the two reads then only increases the offset, so
+    // the result remains an upper bound.
     private static long OffsetOf(MonotonicTime exact) => -Environment.TickCount64 + exact.Now + Margin;
 }

@@ -3,10 +3,13 @@ using Pinyon.AspNetCore.Hybrid.Levels;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>What a flight has brought.</summary>
-/// <param name="Value">The value, for the caller that began the flight.</param>
-/// <param name="Entry">Gives the other callers theirs; null if the value cannot be copied.</param>
-/// <param name="Fault">Why there is no value.</param>
+/// <summary>The result of a single-flight load: either a value or an exception.</summary>
+/// <param name="Value">The loaded object, which is returned to the caller that started the load.</param>
+/// <param name="Entry">
+/// The cache entry from which the other waiting callers get their own copies of the value, or null if the value cannot
+/// be copied.
+/// </param>
+/// <param name="Fault">The exception that the load failed with, or null if the load succeeded.</param>
 internal sealed record FlightOutcome<T>(T Value, LocalValue<T>? Entry, ExceptionDispatchInfo? Fault = null)
 {
     public T Read(bool isFirst)

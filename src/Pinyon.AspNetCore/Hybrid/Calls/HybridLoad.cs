@@ -8,11 +8,16 @@ using Pinyon.Versions;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>Runs one flight: the caller's side of the right to load (<see cref="LoadRights"/>).</summary>
-/// <param name="flight">The flight.</param>
-/// <param name="factory">That of the caller that began it.</param>
-/// <param name="found">What that caller has found.</param>
-/// <param name="parts">The cache.</param>
+/// <summary>
+/// Runs the factory for one missing key: acquires the key's load lease from the owner, renews the lease while the
+/// factory runs, and stores the result with the lease. The owner's side of this protocol is <see cref="LoadRights"/>.
+/// </summary>
+/// <param name="flight">The single flight through which this instance's callers wait for the result.</param>
+/// <param name="factory">The factory of the caller that started the flight.</param>
+/// <param name="found">
+/// The result of the cache lookup that preceded the load. It may contain an expired entry for fail-safe.
+/// </param>
+/// <param name="parts">The components of the cache.</param>
 internal sealed class HybridLoad<T>(
     LocalFlight flight,
     Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
@@ -27,18 +32,38 @@ internal sealed class HybridLoad<T>(
     private Lookup<T> _last = found;
     private volatile bool _isOverdue;
 
-    /// <summary>The owner's ticket, until it is used; 0 = none.</summary>
+    /// <summary>
+    /// The lease token that the key's owner granted for this load, or 0 if this load has no load lease.
+    /// </summary>
     private ulong _ticket;
 
     private RightMarks _grant;
 
-    /// <summary>Lands the flight, whatever happens; never throws.</summary>
-    /// <remarks>Other callers must not depend on the first one's context, such as a circuit of Blazor. Only virtual
-    /// time needs its own.</remarks>
-    public Task StartAsync() => parts.Time == TimeProvider.System
-        && (SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default)
-        ? Task.Run(RunAsync, CancellationToken.None)
-        : RunAsync();
+    /// <summary>
+    /// Starts the load. The returned task never throws, and the flight is always completed with a value or an
+    /// exception.
+    /// </summary>
+    /// <remarks>
+    /// If the first caller has a synchronization context or a custom task scheduler, such as a Blazor circuit, the load
+    /// moves to the thread pool so that other callers do not depend on that context. Under virtual time, the load has
+    /// to stay on the current context.
+    /// </remarks>
+    public Task StartAsync()
+    {
+        bool hasCallerContext =
+            SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default;
+        return parts.Time == TimeProvider.System && hasCallerContext
+            ? Task.Run(RunAsync, CancellationToken.None)
+            : RunAsync();
+    }
+
+    /// <summary>Returns the flags with which the load lease is released after the load has thrown.</summary>
+    private RightMarks GetFailureFlags()
+    {
+        if (_cancellation.IsCancellationRequested) return RightMarks.None;
+        bool previousLoadFailed = _grant.HasFlag(RightMarks.Failed);
+        return previousLoadFailed ? RightMarks.Failed | RightMarks.FreesAll : RightMarks.Failed;
+    }
 
     private async Task RunAsync()
     {
@@ -52,9 +77,7 @@ internal sealed class HybridLoad<T>(
         catch (Exception fault)
         {
             Exception reason = Report(fault);
-            RightMarks marks = _cancellation.IsCancellationRequested ? RightMarks.None
-                : _grant.HasFlag(RightMarks.Failed) ? RightMarks.Failed | RightMarks.FreesAll
-                : RightMarks.Failed;
+            RightMarks marks = GetFailureFlags();
             if (_ticket != 0) await AskAsync(PeerOperation.Release, ReleaseOf(marks));
             flight.CurrentFor = long.MaxValue;
             outcome = new FlightOutcome<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
@@ -65,10 +88,10 @@ internal sealed class HybridLoad<T>(
 
     private async ValueTask<FlightOutcome<T>> LoadAsync()
     {
-        // 1. Claim the right to load, or get what another caller has just loaded.
+        // 1. Acquire the load lease, or return the value that another caller has just loaded.
         if (await FindsOrClaimsAsync()) return new FlightOutcome<T>(_last.Value, _last.Entry);
 
-        // 2. Run the factory, and tell the owner that it still runs.
+        // 2. Run the factory, and renew the load lease while it runs.
         PinyonEntryContext context = NewContext();
         T value;
         try
@@ -81,22 +104,30 @@ internal sealed class HybridLoad<T>(
             return await FailSafeAsync(_last.Entry!);
         }
 
-        // 3. Deliver.
+        // 3. Store the value, with the entry options as the factory left them.
         HybridCall call = _call with { Options = context.Options };
         return await StoreAsync(call, value, EntryLife.Of(call.Options, call.Tags, context));
     }
 
-    private bool MayFailSafe => _call.Options.IsFailSafeEnabled is true && !_isRefresh && _last.HasStale(_levels.Now)
-        && (_isOverdue || !_cancellation.IsCancellationRequested);
+    private bool MayFailSafe => HasFailSafeValue && (_isOverdue || !_cancellation.IsCancellationRequested);
 
-    // A claim that reads the cluster is granted only while the owner's entry is the one that it has seen.
+    private bool HasFailSafeValue =>
+        _call.Options.IsFailSafeEnabled is true && !_isRefresh && _last.HasStale(_levels.Now);
+
+    // Whether the key's owner still stores the entry that this load last read. If a call reads from the cluster, the
+    // owner grants the load lease only while its entry has the version that the caller saw.
     private bool OwnerHasLast =>
         _grant.HasFlag(RightMarks.HasEntry) && _call.ReadsCluster && _last.Entry is { Private: null };
 
-    /// <returns>True: there is a value now. Otherwise there is a ticket, or the load goes on without one.</returns>
+    /// <summary>Acquires the load lease from the key's owner, unless another caller loads the value first.</summary>
+    /// <returns>
+    /// True if the value was found in the cache. False if the factory has to run, either with a load lease or, if the
+    /// cluster is disabled or unreachable, without one.
+    /// </returns>
     private async ValueTask<bool> FindsOrClaimsAsync()
     {
-        // The second look of single flight, where the owner does not make it.
+        // Single flight requires a second lookup before loading. The owner normally performs it, but for a call that
+        // bypasses the cluster it has to happen here.
         bool isAlone = !_call.WritesCluster || !_call.ReadsCluster;
         if (isAlone && _levels.First.Find(_call.Text) != _last.Entry && await FindsAsync()) return true;
 
@@ -110,11 +141,13 @@ internal sealed class HybridLoad<T>(
                 case null:
                     return false;
                 case { Status: PeerStatus.Granted } grant:
-                    (_ticket, _grant) = (grant.Version, (RightMarks)grant.Flags);
-                    if (!OwnerHasLast) _last = default;   // fail-safe must not deliver it
+                    _ticket = grant.Version;
+                    _grant = (RightMarks)grant.Flags;
+                    // The previous entry may have been removed, so fail-safe must not store it again.
+                    if (!OwnerHasLast) _last = default;
                     return false;
                 case { Status: PeerStatus.Found }:
-                    await Task.Yield();   // off the thread that delivered
+                    await Task.Yield(); // Move off the thread that stored the other caller's value.
                     if (await FindsAsync()) return true;
                     break;
             }
@@ -142,7 +175,9 @@ internal sealed class HybridLoad<T>(
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
-        await Task.Yield();   // it may block, and neither a lane nor a caller with a timeout waits for that
+        // Yield first, because the factory may block. It must not hold up a peer connection's thread or a caller that
+        // has a timeout.
+        await Task.Yield();
         _cancellation.ThrowIfCancellationRequested();
         using var running = RunningFactory.Enter(parts, _call.Text);
         parts.Events.Note(HybridEventKind.Load, _call.Text, _call.Tags);
@@ -153,13 +188,17 @@ internal sealed class HybridLoad<T>(
 
     private async ValueTask<T> ExtendWhileAsync(Task<T> running)
     {
-        _ = running.EndsWithinAsync(Timeout.InfiniteTimeSpan, parts.Time, default).AsTask();   // observes a late fault
+        // Observe the factory's exception even if it is thrown after this method has stopped waiting.
+        _ = running.EndsWithinAsync(Timeout.InfiniteTimeSpan, parts.Time, default).AsTask();
         var interval = TimeSpan.FromMilliseconds(LoadRight.SilentAfter / 4);
         long began = _levels.Now;
-        for (bool hasRight = _ticket != 0; !await running.EndsWithinAsync(interval, parts.Time, _cancellation);)
+        bool hasRight = _ticket != 0;
+        while (!await running.EndsWithinAsync(interval, parts.Time, _cancellation))
         {
-            // The owner keeps the time of a right only until a write ends it.
-            if (!hasRight && _ticket != 0 && _levels.Now - began >= _levels.Second.LoadTime) flight.Due.TrySetResult();
+            // The owner enforces the load timeout only until a write revokes the lease. After that, track the timeout
+            // here.
+            bool hasLostLease = !hasRight && _ticket != 0;
+            if (hasLostLease && _levels.Now - began >= _levels.Second.LoadTime) flight.Due.TrySetResult();
             if (!hasRight) continue;
             PeerResult? answer = await AskAsync(PeerOperation.Extend, new PeerItem(_call.Key, Expected: _ticket));
             hasRight = answer is not { Status: PeerStatus.NotFound };
@@ -180,7 +219,8 @@ internal sealed class HybridLoad<T>(
     private async ValueTask<FlightOutcome<T>> StoreAsync(HybridCall call, T value, EntryLife life)
     {
         (LocalValue<T>? entry, PeerItem? item) = _levels.Payloads.Write(call, value, life, _levels.Now);
-        (long arrivals, ulong version) = (parts.Flights.Arrivals, _ticket == 0 ? _began : _ticket);
+        long arrivals = parts.Flights.Arrivals;
+        ulong version = _ticket == 0 ? _began : _ticket;
         bool isCurrent = !_call.WritesCluster;
         if (_ticket != 0)
         {
@@ -193,7 +233,8 @@ internal sealed class HybridLoad<T>(
             if (isStored) parts.Flights.TryKeep(flight, () => _levels.Keep(call, entry!, version));
         }
 
-        if (isCurrent && item is not null && !call.WritesCluster && call.WritesLocal)
+        bool writesL1Only = !call.WritesCluster && call.WritesLocal;
+        if (isCurrent && item is not null && writesL1Only)
         {
             isCurrent = parts.Flights.TryKeep(flight, () => _levels.KeepPrivate(call, entry!, life, version));
         }
@@ -205,7 +246,9 @@ internal sealed class HybridLoad<T>(
 
     private PeerItem ReleaseOf(RightMarks marks) => new(_call.Key, Flags: (uint)marks, Expected: _ticket);
 
-    // Callers that leave do not cancel this: a grant that is never heard would keep others waiting.
+    // Sends a load lease request to the key's owner, and returns null if the request fails. Only disposing the cache
+    // cancels the request: if a departing caller cancelled it, a lease could be granted and never used, and other
+    // instances would wait for it.
     private async ValueTask<PeerResult?> AskAsync(PeerOperation operation, PeerItem item)
     {
         try
@@ -227,8 +270,8 @@ internal sealed class HybridLoad<T>(
         flight.Cancel();
     }
 
-    /// <summary>Reports why the load has failed.</summary>
-    /// <returns>The same for its callers.</returns>
+    /// <summary>Counts and reports a failed load, unless it was merely cancelled.</summary>
+    /// <returns>The exception to throw to the callers that wait for the load.</returns>
     private Exception Report(Exception fault)
     {
         if (parts.Disposed.IsCancellationRequested) return new ObjectDisposedException(nameof(HybridCache));

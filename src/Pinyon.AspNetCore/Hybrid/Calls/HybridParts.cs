@@ -2,11 +2,11 @@ using Pinyon.AspNetCore.Hybrid.Levels;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>What the reads, loads and writes of one cache share.</summary>
-/// <param name="Levels">Where entries are.</param>
-/// <param name="Events">What is counted and logged.</param>
-/// <param name="LongestLoad">After this a load is cancelled.</param>
-/// <param name="Disposed">Cancelled when the cache ends.</param>
+/// <summary>The components that the read, load and write paths of one <c>HybridCache</c> share.</summary>
+/// <param name="Levels">Provides access to the in-process (L1) cache and the cluster (L2).</param>
+/// <param name="Events">Counts and logs cache events.</param>
+/// <param name="LongestLoad">The time after which a running factory is cancelled.</param>
+/// <param name="Disposed">A token that is cancelled when the cache is disposed.</param>
 internal sealed record HybridParts(
     BothLevels Levels, HybridEvents Events, TimeSpan LongestLoad, CancellationToken Disposed)
 {
@@ -14,6 +14,9 @@ internal sealed record HybridParts(
 
     public TimeProvider Time => Levels.Second.Node.TimeProvider;
 
-    /// <summary>A version for what is not written to the cluster: clears that come later are above it.</summary>
+    /// <summary>
+    /// Returns a new version from this node's hybrid logical clock, for an entry that is not written to the cluster.
+    /// Any later clear has a higher version, and therefore invalidates the entry.
+    /// </summary>
     public ulong NextVersion() => Levels.Second.Node.Clock.Next();
 }

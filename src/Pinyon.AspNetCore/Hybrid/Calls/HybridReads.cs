@@ -4,13 +4,16 @@ using Pinyon.Versions;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>Handles a read that missed the first level.</summary>
+/// <summary>
+/// The slow path of <c>HybridCache</c> reads, used when the in-process (L1) cache has no valid entry. Looks the key up
+/// in the cluster and, on a miss, joins or starts a single-flight load.
+/// </summary>
 internal sealed class HybridReads(HybridParts parts)
 {
     private readonly BothLevels _levels = parts.Levels;
     private readonly LocalFlights _flights = parts.Flights;
 
-    /// <summary>Reads a key, and loads nothing.</summary>
+    /// <summary>Looks up a key in the L1 cache and the cluster, without loading it on a miss.</summary>
     public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
         Lookup<T> found = await _levels.FindAsync<T>(call, cancellationToken);
@@ -29,14 +32,16 @@ internal sealed class HybridReads(HybridParts parts)
             return (await TryGetAsync<T>(call, cancellationToken)).Value!;
         }
 
-        (long arrival, long began) = (_flights.Arrive(), _levels.Now);
+        long arrival = _flights.Arrive();
+        long began = _levels.Now;
         LocalFlight? flight = null;
         bool goesOn = false;
         try
         {
             while (true)
             {
-                // 1. Each caller looks for itself, so it sees every write that ended before it came.
+                // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
+                //    before its call began.
                 Lookup<T> found = await _levels.FindAsync<T>(call, cancellationToken);
                 if (flight is null) Note(found.IsHit ? found.Kind : HybridEventKind.Miss, call);
                 if (found.IsHit)
@@ -45,7 +50,8 @@ internal sealed class HybridReads(HybridParts parts)
                     return found.Value;
                 }
 
-                // 2. Join the key's flight or start it. Its own factory does neither, and runs without the cache.
+                // 2. Join the key's in-progress load, or start one. If this call comes from inside the factory for the
+                //    same key, joining would deadlock, so run the nested factory directly, without caching.
                 if (RunningFactory.Depth(parts, call.Text) > 0)
                 {
                     using var nested = RunningFactory.Enter(parts, call.Text);
@@ -60,11 +66,18 @@ internal sealed class HybridReads(HybridParts parts)
                     flight = Join(call, factory, found, out isNew);
                 }
 
-                // 3. Wait. What the flight brings may be older than this caller (LocalFlights).
-                Task end = isNew ? flight!.Landed.Task : stays ? flight!.Due.Task : flight!.Detached.Task;
+                // 3. Wait for the load. Its result may predate a write that this caller must see, in which case the
+                //    loop repeats (see LocalFlights).
+                Task end = (isNew, stays) switch
+                {
+                    (true, _) => flight!.Landed.Task,
+                    (_, true) => flight!.Due.Task,
+                    _ => flight!.Detached.Task,
+                };
                 TimeSpan patience = PatienceOf(call, found, flight, began);
                 bool hasEnded = await end.EndsWithinAsync(patience, parts.Time, cancellationToken);
-                await Task.Yield();   // a caller that blocks does not delay the others
+                // Continue on a separate thread, so that a caller that blocks does not delay the other waiting callers.
+                await Task.Yield();
                 if (!hasEnded)
                 {
                     goesOn = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
@@ -101,18 +114,20 @@ internal sealed class HybridReads(HybridParts parts)
         if (isNew) Note(HybridEventKind.EagerRefresh, call);
     }
 
-    // A caller waits for two flights at most, unless others keep overtaking them.
+    // Returns how much longer the caller may wait for a load, given its soft and hard timeouts. The total is capped at
+    // twice the maximum factory time, because a caller waits for at most two loads unless writes keep invalidating
+    // them.
     private TimeSpan PatienceOf<T>(HybridCall call, in Lookup<T> found, LocalFlight flight, long began)
     {
         long longest = 2 * EntryLife.Milliseconds(parts.LongestLoad, 0);
         long hard = Math.Min(longest, EntryLife.Milliseconds(call.Options.FactoryHardTimeout, longest));
-        long end = began + hard;
+        long deadline = began + hard;
         if (HasFailSafe(call, found) && call.Options.FactorySoftTimeout is { } soft)
         {
-            end = Math.Min(end, Math.Min(began, flight.Began) + EntryLife.Milliseconds(soft, hard));
+            deadline = Math.Min(deadline, Math.Min(began, flight.Began) + EntryLife.Milliseconds(soft, hard));
         }
 
-        return TimeSpan.FromMilliseconds(Math.Max(0, end - _levels.Now));
+        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _levels.Now));
     }
 
     private T TimeOut<T>(HybridCall call, in Lookup<T> found)
@@ -120,7 +135,7 @@ internal sealed class HybridReads(HybridParts parts)
         Note(HybridEventKind.FactoryTimedOut, call);
         return HasFailSafe(call, found)
             ? FailSafe(call, found)
-            : throw new TimeoutException($"'{call.Text}' was not loaded within the time that the call allows.");
+            : throw new TimeoutException($"'{call.Text}' was not loaded within the call's factory timeout.");
     }
 
     private bool HasFailSafe<T>(HybridCall call, in Lookup<T> found) =>

@@ -8,8 +8,13 @@ using Pinyon.Store;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>Sets and removes. The key's owner ends the objects of all instances before it acknowledges (R4).</summary>
-/// <remarks>All throw a <see cref="CacheException"/> if the old value may still be there.</remarks>
+/// <summary>
+/// The write path of <c>HybridCache</c>: sets, removes and expires entries. Before the key's owner acknowledges a
+/// write, it invalidates the key in the L1 caches of all application instances.
+/// </summary>
+/// <remarks>
+/// Every method throws a <see cref="CacheException"/> if the write failed and the old value may still be cached.
+/// </remarks>
 internal sealed class HybridWrites(HybridParts parts)
 {
     public const string EveryTag = "*";
@@ -17,7 +22,10 @@ internal sealed class HybridWrites(HybridParts parts)
     private readonly BothLevels _levels = parts.Levels;
     private readonly SecondLevel _second = parts.Levels.Second;
 
-    /// <summary>Sets a value. If that cannot be cached, the one before it is removed.</summary>
+    /// <summary>
+    /// Stores a value. If the new value cannot be cached, for example because it is too large, removes the key's old
+    /// value instead.
+    /// </summary>
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
         var life = EntryLife.Of(call.Options, call.Tags, context: null);
@@ -54,7 +62,10 @@ internal sealed class HybridWrites(HybridParts parts)
         }
     }
 
-    /// <summary>Ends an entry's life, but for the part that fail-safe has. Without such a part it is removed.</summary>
+    /// <summary>
+    /// Marks an entry as expired, but retains it for the duration of its fail-safe period. An entry that was stored
+    /// without fail-safe is removed.
+    /// </summary>
     public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
     {
         if (!await TryShortenAsync(call, cancellationToken)) await DeleteAsync(call, cancellationToken);
@@ -65,8 +76,9 @@ internal sealed class HybridWrites(HybridParts parts)
         parts.Events.Note(HybridEventKind.Removed, call.Text);
     }
 
-    /// <param name="tag">The tag of the entries, or <see cref="EveryTag"/>.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <summary>Invalidates all entries that have a tag, on all members.</summary>
+    /// <param name="tag">The tag, or <see cref="EveryTag"/> to invalidate the whole cache.</param>
+    /// <param name="cancellationToken">Cancels waiting for the members to acknowledge.</param>
     public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
     {
         await _second.ClearAsync(tag is EveryTag ? null : AnyText.TagOf(tag), cancellationToken);
@@ -108,7 +120,9 @@ internal sealed class HybridWrites(HybridParts parts)
         }
         catch (CacheException)
         {
-            return false;   // a stand-in refuses conditions, but it can remove (R6)
+            // A fallback node rejects conditional writes but accepts removals, so let the caller remove the entry
+            // instead.
+            return false;
         }
     }
 

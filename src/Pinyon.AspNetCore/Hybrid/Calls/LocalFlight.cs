@@ -2,42 +2,68 @@ using Pinyon.AspNetCore.Hybrid.Levels;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>A load that the callers of this instance share.</summary>
-/// <param name="call">The call that began it.</param>
-/// <param name="type">The type of its value.</param>
+/// <summary>
+/// An in-progress load of one key, shared by all callers in this application instance that request the key (single
+/// flight).
+/// </summary>
+/// <param name="call">The call that started the load.</param>
+/// <param name="type">The type of the value being loaded.</param>
 internal sealed class LocalFlight(HybridCall call, Type type)
 {
     public HybridCall Call => call;
 
-    /// <summary>Cancels its factory. It has no timer, so it needs no disposing.</summary>
+    /// <summary>Cancels the load's factory. This source has no timer, so it does not need to be disposed.</summary>
     public CancellationTokenSource Cancellation { get; } = new();
 
-    /// <summary>Completes with its <see cref="FlightOutcome{T}"/>.</summary>
+    /// <summary>Completes with a <see cref="FlightOutcome{T}"/> when the load has succeeded or failed.</summary>
     public TaskCompletionSource<object> Landed { get; } = new();
 
-    /// <summary>Completes when it has landed, or those that joined it should look again.</summary>
+    /// <summary>
+    /// Completes when the load finishes or when a write invalidates it. In both cases, callers that joined the load
+    /// wake up and check whether they must look up the key again.
+    /// </summary>
     public TaskCompletionSource Detached { get; } = new();
 
-    /// <summary>How many callers wait for it. Guarded by its table.</summary>
+    /// <summary>
+    /// The number of callers that are waiting for this load. Guarded by the lock of <see cref="LocalFlights"/>.
+    /// </summary>
     public int Waiters { get; set; }
 
-    /// <summary>It goes on when no caller waits. Guarded by its table.</summary>
+    /// <summary>
+    /// Whether the load continues in the background when no caller is waiting for it. Guarded by the lock of
+    /// <see cref="LocalFlights"/>.
+    /// </summary>
     public bool GoesOn { get; set; }
 
-    /// <summary>Completes when it has landed, or its factory takes so long that a second one may run.</summary>
+    /// <summary>
+    /// Completes when the load finishes, or when its factory has run for so long that a second load of the key may
+    /// start.
+    /// </summary>
     public TaskCompletionSource Due { get; } = new();
 
-    /// <summary>Callers up to this number had arrived when what it brings was last known to be current.</summary>
+    /// <summary>
+    /// The highest caller sequence number for which this load's result is known to be up to date. Callers with a higher
+    /// number arrived after the last check, and must look up the key again.
+    /// </summary>
     public long CurrentFor { get; set; }
 
-    /// <summary>When it began. Soft timeouts count from here, so a hanging load does not delay every caller.</summary>
+    /// <summary>
+    /// The time at which the load started, in milliseconds on the node's clock. Soft timeouts are measured from this
+    /// time, so that a hanging load does not delay each new caller by the full timeout.
+    /// </summary>
     public long Began { get; init; }
 
-    /// <summary>Whether a caller goes on waiting after a write has detached it: it is current for that caller, and has
-    /// landed or is not overdue.</summary>
+    /// <summary>
+    /// Returns true if a caller can keep waiting for this load after a write has detached it. That requires that the
+    /// result is up to date for the caller's sequence number, and that the load has finished or is not yet overdue.
+    /// </summary>
     public bool StillServes(long arrival) =>
         arrival <= CurrentFor && (Landed.Task.IsCompleted || !Due.Task.IsCompleted);
 
+    /// <summary>
+    /// Returns true if another call for the same key can share this load, because it has the same value type, flags and
+    /// fail-safe setting.
+    /// </summary>
     public bool Serves(HybridCall other, Type otherType) => type == otherType
         && call.Options.IsFailSafeEnabled.GetValueOrDefault() == other.Options.IsFailSafeEnabled.GetValueOrDefault()
         && call.Options.Flags.GetValueOrDefault() == other.Options.Flags.GetValueOrDefault();
@@ -50,7 +76,8 @@ internal sealed class LocalFlight(HybridCall call, Type type)
         }
         catch (AggregateException)
         {
-            // A callback of the factory has thrown. The flight ends without the factory.
+            // A cancellation callback that the factory registered has thrown. Ignore it: the load completes without
+            // waiting for the factory.
         }
     }
 }

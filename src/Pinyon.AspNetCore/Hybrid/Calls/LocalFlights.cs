@@ -2,29 +2,36 @@ using Pinyon.AspNetCore.Hybrid.Levels;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>The loads that callers of this instance can join.</summary>
+/// <summary>
+/// Tracks the in-progress loads of this application instance by key, so that concurrent callers share one load (single
+/// flight).
+/// </summary>
 internal sealed class LocalFlights
 {
-    // A caller may join a flight that a removal on another instance has overtaken:
+    // A caller can join a load whose result is already stale because another instance has removed the key:
     //
-    //   flight     granted ── reads the origin ─────────────────────── delivers: refused
-    //   elsewhere                    changes the origin, removes
-    //   C                                                    joins     must not get this value
+    //   load       gets lease ── reads the origin ─────────────────────── stores: rejected
+    //   elsewhere                      changes the origin, removes the key
+    //   caller                                                     joins   must not get this value
     //
-    // So callers are numbered as they arrive, and a flight notes the last number before each question that the owner
-    // answers with "still current". A caller with a higher number looks again. The next flight begins after its
-    // arrival, so it waits for two at most.
+    // To detect this, each caller takes a sequence number when it arrives. Before each request to the key's owner, the
+    // load records the latest sequence number. If the owner confirms that the load is still valid, the result is up to
+    // date for all callers up to that number. A caller with a higher number looks up the key again. Any new load starts
+    // after that caller arrived, so a caller waits for at most two loads.
 
     private readonly Dictionary<string, List<LocalFlight>> _flights = new(StringComparer.Ordinal);
     private readonly Lock _lock = new();
     private long _arrivals;
 
-    /// <summary>The number of the last caller.</summary>
+    /// <summary>The sequence number that was assigned to the most recent caller.</summary>
     public long Arrivals => Volatile.Read(ref _arrivals);
 
     public long Arrive() => Interlocked.Increment(ref _arrivals);
 
-    /// <summary>Joins the flight of a call, or makes one, which the caller has to run.</summary>
+    /// <summary>
+    /// Adds the caller as a waiter to a compatible in-progress load of the key. If there is none, creates a load and
+    /// sets <paramref name="isNew"/>; the caller must then start that load.
+    /// </summary>
     public LocalFlight Join(HybridCall call, Type type, long now, out bool isNew)
     {
         lock (_lock)
@@ -38,7 +45,10 @@ internal sealed class LocalFlights
         }
     }
 
-    /// <summary>A caller waits no longer. The last one cancels the factory, unless one wants it to go on.</summary>
+    /// <summary>
+    /// Removes one waiter from a load. When the last waiter leaves, cancels the factory, unless a waiter has asked for
+    /// the load to continue in the background.
+    /// </summary>
     public void Leave(LocalFlight? flight, bool goesOn)
     {
         if (flight is null || flight.Landed.Task.IsCompleted) return;
@@ -52,6 +62,7 @@ internal sealed class LocalFlights
         flight.Cancel();
     }
 
+    /// <summary>Removes a finished load from the table, and wakes its waiters with the result.</summary>
     public void Land(LocalFlight flight, object outcome)
     {
         lock (_lock) RemoveLocked(flight);
@@ -60,14 +71,20 @@ internal sealed class LocalFlights
         flight.Detached.TrySetResult();
     }
 
-    /// <summary>No caller joins the flight any more, and those that have joined look again.</summary>
+    /// <summary>
+    /// Removes a load from the table so that no more callers can join it, and wakes the callers that have joined so
+    /// that they look up the key again.
+    /// </summary>
     public void Detach(LocalFlight flight)
     {
         lock (_lock) RemoveLocked(flight);
         flight.Detached.TrySetResult();
     }
 
-    /// <summary>Changes a key in the first level, in one step with detaching its flights (R3).</summary>
+    /// <summary>
+    /// Runs <paramref name="write"/>, which changes the key in the L1 cache, atomically with detaching the key's
+    /// in-progress loads. This prevents an older load from overwriting the change.
+    /// </summary>
     public void Write(string key, Action write)
     {
         List<LocalFlight>? detached;
@@ -80,7 +97,11 @@ internal sealed class LocalFlights
         detached?.ForEach(static flight => flight.Detached.TrySetResult());
     }
 
-    /// <summary>Keeps what a flight has brought, unless it is detached.</summary>
+    /// <summary>
+    /// Runs <paramref name="keep"/>, which stores a load's result in the L1 cache, unless the load has been detached
+    /// from the table.
+    /// </summary>
+    /// <returns>True if the result was stored.</returns>
     public bool TryKeep(LocalFlight flight, Action keep)
     {
         lock (_lock)

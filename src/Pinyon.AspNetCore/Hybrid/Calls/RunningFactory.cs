@@ -1,12 +1,16 @@
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
-/// <summary>The factories within which the current code runs. One that asks for its own key would wait for itself.
+/// <summary>
+/// Records in the async context that the factory for a key is running. This detects a factory that requests its own key
+/// from the cache, which would otherwise deadlock by waiting for itself.
 /// </summary>
-/// <param name="cache">Whose factory it is.</param>
-/// <param name="key">What it loads.</param>
+/// <param name="cache">The cache that called the factory.</param>
+/// <param name="key">The key that the factory loads.</param>
 internal sealed class RunningFactory(object cache, string key) : IDisposable
 {
-    /// <summary>Factories of one key within each other; more is taken for a recursion without end.</summary>
+    /// <summary>
+    /// The maximum nesting depth of factories for the same key. Deeper nesting is treated as infinite recursion.
+    /// </summary>
     private const int MostNested = 8;
 
     private static readonly AsyncLocal<RunningFactory?> Innermost = new();
@@ -14,14 +18,18 @@ internal sealed class RunningFactory(object cache, string key) : IDisposable
     private RunningFactory? _outer = Innermost.Value;
     private volatile bool _isOver;
 
-    /// <summary>Marks the rest of the calling asynchronous method, and all that it starts, until it is disposed.
+    /// <summary>
+    /// Marks the calling async method, and all work that it starts, as running inside the factory for
+    /// <paramref name="key"/> until the returned scope is disposed.
     /// </summary>
-    /// <exception cref="InvalidOperationException">It is nested too deeply.</exception>
+    /// <exception cref="InvalidOperationException">Factories for the key are nested too deeply.</exception>
     public static RunningFactory Enter(object cache, string key) => Depth(cache, key) < MostNested
         ? Innermost.Value = new RunningFactory(cache, key)
-        : throw new InvalidOperationException($"The factory of '{key}' asks the cache for that key again and again.");
+        : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
-    /// <summary>Within how many factories of this key the current code runs.</summary>
+    /// <summary>
+    /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
+    /// </summary>
     public static int Depth(object cache, string key)
     {
         int depth = 0;
@@ -33,7 +41,11 @@ internal sealed class RunningFactory(object cache, string key) : IDisposable
         return depth;
     }
 
-    public void Dispose() => (_isOver, _outer) = (true, null);
+    public void Dispose()
+    {
+        _isOver = true;
+        _outer = null;
+    }
 
     private bool Loads(object otherCache, string otherKey) => !_isOver && cache == otherCache && key == otherKey;
 }

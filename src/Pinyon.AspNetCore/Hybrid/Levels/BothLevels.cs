@@ -6,13 +6,17 @@ using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>Reads an entry from the first level or from its owner, and keeps the first level current (R4).</summary>
+/// <summary>
+/// Reads an entry from the in-process (L1) cache or from the key's owner in the cluster (L2), and keeps the L1 cache
+/// consistent with the cluster.
+/// </summary>
 internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads payloads, HybridEvents events)
 {
-    // An object is returned without asking only while its permit is valid. A permit ends with a write of the key, with
-    // the owner's lease, with any change of members or clear, and after ten seconds. The object stays: the next read
-    // tells the owner its version, and mostly gets "unchanged" and a new permit. So a permit that ends too early costs
-    // a short round trip, and neither bytes nor deserializing.
+    // An L1 entry is returned without contacting the owner only while its change token is valid. The token becomes
+    // invalid when the key is written, when the read lease expires, when the membership changes, when entries are
+    // cleared, and after ten seconds. The entry then stays in L1: the next read sends its version to the owner, which
+    // usually replies "unchanged" and issues a new token. A token that is invalidated unnecessarily therefore costs one
+    // small round trip, but no transfer or deserialization of the value.
 
     public FirstLevel First => first;
 
@@ -22,11 +26,14 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
 
     public long Now => second.Node.Time.Now;
 
-    /// <summary>Reads a key. Trouble with the cluster is a result, not an exception.</summary>
+    /// <summary>
+    /// Looks up a key in the L1 cache and, if necessary, at the key's owner. A failed request to the owner is reported
+    /// in the result instead of being thrown.
+    /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Lookup<T>> FindAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
-        // 1. An object that is current.
+        // 1. Use the L1 entry if it is known to be up to date.
         long now = Now;
         LocalValue<T>? known = Known<T>(call, now);
         if (known?.IsCurrent(now) == true && Read(known, HybridEventKind.LocalHit, now) is { Entry: not null } here
@@ -35,7 +42,8 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
             return here;
         }
 
-        // 2. The owner, which also confirms an object where the cluster is not to be read.
+        // 2. Send a read to the key's owner. Even if the call disables cluster reads, the owner has to confirm that an
+        //    existing L1 entry is still up to date.
         LocalValue<T>? copy = known?.Private is null ? known : null;
         if (copy is null && !call.ReadsCluster) return Nothing<T>(version: 0);
         var item = new PeerItem(call.Key, Flags: copy?.Checksum ?? 0, Expected: copy?.Version ?? 0)
@@ -50,11 +58,15 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
         catch (CacheException fault)
         {
             events.Note(HybridEventKind.ClusterFailed, call.Text, call.Tags, fault);
-            return Nothing<T>(version: 0) with { Kind = HybridEventKind.ClusterFailed };   // the object may be removed
+            // Do not return the unconfirmed L1 entry, because the key may have been removed in the cluster.
+            return Nothing<T>(version: 0) with { Kind = HybridEventKind.ClusterFailed };
         }
     }
 
-    /// <summary>Keeps what this instance has written. It is returned once the owner has confirmed it.</summary>
+    /// <summary>
+    /// Stores an entry that this instance has written in the L1 cache, or removes the key from L1 if the call disables
+    /// L1 writes. The entry is served only after the key's owner has confirmed its version.
+    /// </summary>
     public void Keep(HybridCall call, LocalEntry entry, ulong version)
     {
         entry.Version = version;
@@ -62,7 +74,10 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
         else first.Remove(first.Find(call.Text));
     }
 
-    /// <summary>Keeps what is not written to the cluster.</summary>
+    /// <summary>
+    /// Stores an entry that is not written to the cluster in the L1 cache, together with its tags so that tag
+    /// invalidation still applies to it.
+    /// </summary>
     public void KeepPrivate(HybridCall call, LocalEntry entry, in EntryLife life, ulong version)
     {
         entry.Private = new PrivateTags(TagList.Of(life.Tags), second.Floors, Now);
@@ -78,9 +93,11 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
     private LocalValue<T>? Known<T>(HybridCall call, long now) =>
         call.ReadsLocal && first.Find(call.Text) is LocalValue<T> entry && now < entry.KeptUntil ? entry : null;
 
+    /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
     private Lookup<T> Take<T>(HybridCall call, LocalValue<T>? known, in PeerResult result, CopyPermit? permit, long now)
     {
-        // Of many callers that asked at once, only the first deserializes.
+        // Check L1 again: a concurrent caller may already have stored this version, in which case it need not be
+        // deserialized again.
         if (result.Status is PeerStatus.Found) known = Known<T>(call, now);
         if (result.Status is not PeerStatus.NotFound && known is { Private: null }
             && (known.Version, known.Checksum) == (result.Version, result.Flags))
@@ -89,10 +106,12 @@ internal sealed class BothLevels(FirstLevel first, SecondLevel second, Payloads 
             return Read(known, HybridEventKind.Hit, now);
         }
 
-        // A private value may have been set while the answer was on its way.
+        // A local-only value may have been stored while the reply was in transit. If it has not expired, it takes
+        // precedence over the cluster's value.
         bool isPrivate = known is { Private: not null } && known.IsCurrent(now);
-        if (result.Status is PeerStatus.Found && call.ReadsCluster && !(isPrivate && now < known!.ExpiresAt)
-            && payloads.Read(call, result, now, out T value) is { } entry)
+        bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
+        bool prefersLocalValue = isPrivate && now < known!.ExpiresAt;
+        if (hasClusterValue && !prefersLocalValue && payloads.Read(call, result, now, out T value) is { } entry)
         {
             entry.Confirm(permit, result.IsExpired);
             if (call.WritesLocal) first.Put(entry);

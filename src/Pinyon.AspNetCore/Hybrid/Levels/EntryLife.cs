@@ -6,17 +6,28 @@ using Pinyon.Entries;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>How long a new entry lives, and what ends it.</summary>
-/// <param name="TimeToLive">Milliseconds until it is gone; 0: it is not cached.</param>
-/// <param name="Tags">Its tags.</param>
-/// <param name="Reload">Null if it only expires.</param>
+/// <summary>
+/// The lifetime settings with which a <c>HybridCache</c> entry is stored: its time to live, its tags, and its fail-safe
+/// and eager refresh periods.
+/// </summary>
+/// <param name="TimeToLive">
+/// The time in milliseconds until the entry is removed, including any fail-safe period. 0 means that the value is not
+/// cached.
+/// </param>
+/// <param name="Tags">The UTF-8 encoded tags by which the entry can be invalidated.</param>
+/// <param name="Reload">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
 internal readonly record struct EntryLife(long TimeToLive, ImmutableArray<ReadOnlyMemory<byte>> Tags, Reload? Reload)
 {
-    //   stored                           expires                    gone
-    //   ├─── hits ───┼─── and a refresh ───┼─── only for fail-safe ───┤
-    //                └────── Refresh ──────┴───────── Grace ──────────┘
+    // The timeline of an entry:
+    //
+    //   stored                                    expires                  removed
+    //   ├──── hit ────┼──── hit and reload ────────┼──── fail-safe only ────┤
+    //                 └─── eager refresh period ───┴─── fail-safe period ───┘
 
-    /// <summary>A hundred years: sums of times do not overflow.</summary>
+    /// <summary>
+    /// The maximum duration in milliseconds, 100 years. Durations are capped at this value so that adding them cannot
+    /// overflow.
+    /// </summary>
     public const long Longest = 36_500 * TimeSpan.MillisecondsPerDay;
 
     private const long DefaultExpiration = 5 * TimeSpan.MillisecondsPerMinute;
@@ -43,7 +54,10 @@ internal readonly record struct EntryLife(long TimeToLive, ImmutableArray<ReadOn
         });
     }
 
-    /// <summary>The life of an expired entry that serves again for a while. Its end stays.</summary>
+    /// <summary>
+    /// Returns the lifetime with which an expired entry is stored again after its factory has failed. The entry counts
+    /// as fresh for the fail-safe throttle duration, and the time of its final removal is unchanged.
+    /// </summary>
     public static EntryLife Throttled(Reload reload, long left, PinyonEntryOptions options)
     {
         long throttle = Milliseconds(options.FailSafeThrottleDuration, DefaultThrottle);

@@ -2,14 +2,17 @@ using System.Collections.Concurrent;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>The objects that this instance keeps, bounded in number and bytes. Readers take no lock.</summary>
+/// <summary>
+/// The in-process (L1) cache of deserialized objects, bounded by entry count and by size. Reads are lock-free.
+/// </summary>
 internal sealed class FirstLevel
 {
-    // Eviction is SIEVE (Zhang et al., NSDI 2024): a hit only sets a flag. A hand moves from the oldest entry to the
-    // newest, clears the flags that it meets, and evicts the first entry without one. Keys that are read once leave
-    // soon, so a scan does not push out the others.
+    // Eviction uses SIEVE (Zhang et al., NSDI 2024). A hit only sets the entry's visited flag. To evict, a pointer (the
+    // "hand") moves from the oldest entry towards the newest, clears each flag that it passes, and evicts the first
+    // entry whose flag is not set. Entries that are read only once are evicted quickly, so a scan does not flush the
+    // cache.
 
-    /// <summary>No object takes more than this part of the bytes.</summary>
+    /// <summary>Limits the size of a single entry to the cache's byte limit divided by this number.</summary>
     private const int LargestPart = 4;
 
     private readonly ConcurrentDictionary<string, LocalEntry> _entries = new(StringComparer.Ordinal);
@@ -25,20 +28,35 @@ internal sealed class FirstLevel
 
     public FirstLevel(PinyonHybridCacheOptions options, HybridEvents events)
     {
-        (_maxEntries, _maxBytes, _events) = (options.MaximumLocalEntries, options.MaximumLocalBytes, events);
+        _maxEntries = options.MaximumLocalEntries;
+        _maxBytes = options.MaximumLocalBytes;
+        _events = events;
         _bySpan = _entries.GetAlternateLookup<ReadOnlySpan<char>>();
-        events.Observe("pinyon.hybrid.local.entries", () => _order.Count, "{entry}", "Objects in the first level.");
-        events.Observe("pinyon.hybrid.local.usage", () => _bytes, "By", "What the first level's objects count for.");
+        events.Observe(
+            "pinyon.hybrid.local.entries",
+            () => _order.Count,
+            "{entry}",
+            "Number of entries in the in-process (L1) cache of HybridCache.");
+        events.Observe(
+            "pinyon.hybrid.local.usage",
+            () => _bytes,
+            "By",
+            "Estimated memory used by the in-process (L1) cache of HybridCache, in bytes.");
     }
 
     public LocalEntry? Find(string key) => _entries.TryGetValue(key, out LocalEntry? entry) ? entry : null;
 
     public LocalEntry? Find(ReadOnlySpan<char> key) => _bySpan.TryGetValue(key, out LocalEntry? entry) ? entry : null;
 
-    /// <summary>Whether an object of that size would be kept.</summary>
+    /// <summary>
+    /// Returns true if the cache is enabled and an entry of <paramref name="size"/> bytes is small enough to be stored.
+    /// </summary>
     public bool Takes(long size) => _maxEntries > 0 && size <= _maxBytes / LargestPart;
 
-    /// <summary>Keeps an entry in the place of the one that its key has.</summary>
+    /// <summary>
+    /// Adds an entry or replaces the entry with the same key, evicting other entries as needed. If the new entry is too
+    /// large, only removes the old one.
+    /// </summary>
     public void Put(LocalEntry entry)
     {
         lock (_lock)
@@ -59,20 +77,29 @@ internal sealed class FirstLevel
         }
     }
 
-    /// <summary>Call it after a put, outside of all locks: it runs the application's handler.</summary>
+    /// <summary>
+    /// Reports the evictions that <see cref="Put"/> has queued. Call this method without holding any lock, because it
+    /// invokes the application's event callback.
+    /// </summary>
     public void AnnounceEvictions()
     {
         while (_evicted.TryDequeue(out string? key)) _events.Note(HybridEventKind.Evicted, key);
     }
 
-    /// <summary>Removes this entry, but not one that has replaced it.</summary>
+    /// <summary>
+    /// Removes <paramref name="entry"/> from the cache. Does nothing if another entry has since replaced it under the
+    /// same key.
+    /// </summary>
     public void Remove(LocalEntry? entry)
     {
         if (entry is null) return;
         lock (_lock) RemoveLocked(entry);
     }
 
-    /// <summary>Lets go of the objects whose time is over.</summary>
+    /// <summary>
+    /// Removes all entries whose time in the L1 cache has elapsed, and all local-only entries that have been
+    /// invalidated by a tag or a clear.
+    /// </summary>
     public void Sweep(long now)
     {
         foreach ((_, LocalEntry entry) in _entries)
@@ -81,7 +108,7 @@ internal sealed class FirstLevel
         }
     }
 
-    /// <summary>Lets go of all objects, and keeps none from now on.</summary>
+    /// <summary>Removes all entries, and disables the cache so that it stores no new ones.</summary>
     public void Close()
     {
         lock (_lock) _maxEntries = 0;
@@ -90,7 +117,8 @@ internal sealed class FirstLevel
 
     private string EvictLocked()
     {
-        // Readers keep setting flags, so the hand goes round once at most.
+        // Limit the scan to one full pass over the entries. Concurrent readers keep setting the visited flags, so the
+        // scan might otherwise never end.
         _hand ??= _order.First!;
         for (int left = _order.Count; left > 0 && _hand.Value.IsUsed; left--)
         {

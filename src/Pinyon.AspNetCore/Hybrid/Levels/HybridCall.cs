@@ -2,11 +2,13 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>A call that the first level could not answer at once.</summary>
-/// <param name="Text">Its key, as the first level knows it.</param>
-/// <param name="Key">The same for the cluster.</param>
-/// <param name="Options">Its own options, then those of its prefix, then the defaults.</param>
-/// <param name="Tags">The tags of what it writes; null = none.</param>
+/// <summary>The validated arguments of a <c>HybridCache</c> call that was not served by the L1 fast path.</summary>
+/// <param name="Text">The key as a string, which is used for the in-process (L1) cache.</param>
+/// <param name="Key">The key as UTF-8 bytes, which is used for the cluster.</param>
+/// <param name="Options">
+/// The effective entry options: those of the call, merged with those for the key's prefix and the cache's defaults.
+/// </param>
+/// <param name="Tags">The tags to attach to an entry that the call stores, or null if there are none.</param>
 internal sealed record HybridCall(string Text, CacheKey Key, PinyonEntryOptions Options, string[]? Tags)
 {
     public bool ReadsLocal => !Options.Has(HybridCacheEntryFlags.DisableLocalCacheRead);

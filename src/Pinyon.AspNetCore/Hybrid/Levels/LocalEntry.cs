@@ -3,25 +3,37 @@ using Pinyon.Copies;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>An entry as this instance has it, whatever the type of its value. Times are the node's milliseconds.
+/// <summary>
+/// The part of an in-process (L1) cache entry that does not depend on the value's type: key, version, expiration and
+/// eviction state. All times are milliseconds on the node's monotonic clock.
 /// </summary>
 internal abstract class LocalEntry
 {
-    /// <summary>What an entry takes besides key and value: itself, its permit, and its nodes in the first level.
+    /// <summary>
+    /// The estimated memory overhead of an entry in bytes, excluding its key and value. It covers the entry object, its
+    /// change token, and its dictionary and list nodes in the L1 cache.
     /// </summary>
     private const int Overhead = 400;
 
-    /// <summary>Between two attempts to refresh it.</summary>
+    /// <summary>
+    /// The minimum time between two attempts to start an eager refresh of the entry, in milliseconds.
+    /// </summary>
     private const long RefreshPause = 1000;
 
     private long _refreshAt;
     private volatile CopyPermit? _permit;
 
-    /// <param name="call">For which it was read or written.</param>
-    /// <param name="reload">Null if it only expires.</param>
-    /// <param name="bytes">Of its payload.</param>
-    /// <param name="now">Before the cluster was asked.</param>
-    /// <param name="timeToLive">What the cluster has left of it; 0 = no end.</param>
+    /// <summary>Creates an L1 entry, and computes its size and expiration times.</summary>
+    /// <param name="call">The call that read or wrote the value. It provides the key and the entry options.</param>
+    /// <param name="reload">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+    /// <param name="bytes">The size of the serialized payload in bytes.</param>
+    /// <param name="now">
+    /// The current time, read before the request to the cluster was sent, so that the L1 entry cannot outlive the
+    /// cluster's entry.
+    /// </param>
+    /// <param name="timeToLive">
+    /// The remaining time to live in the cluster in milliseconds, or 0 if the entry does not expire.
+    /// </param>
     protected LocalEntry(HybridCall call, Reload? reload, long bytes, long now, long timeToLive)
     {
         Key = call.Text;
@@ -37,51 +49,81 @@ internal abstract class LocalEntry
 
     public Reload? Reload { get; }
 
-    /// <summary>Bytes that it counts for.</summary>
+    /// <summary>The number of bytes that this entry counts towards the size limit of the L1 cache.</summary>
     public long Size { get; }
 
-    /// <summary>From here on it serves only for fail-safe.</summary>
+    /// <summary>The time at which the entry expires. After this time, only fail-safe may return its value.</summary>
     public long ExpiresAt { get; set; }
 
-    /// <summary>From here on it does not serve at all.</summary>
+    /// <summary>
+    /// The time at which the fail-safe period ends. After this time, the entry's value is never returned.
+    /// </summary>
     public long GoneAt { get; }
 
-    /// <summary>When it leaves the first level.</summary>
+    /// <summary>
+    /// The time at which the entry is dropped from the L1 cache, even if the cluster still stores it.
+    /// </summary>
     public long KeptUntil { get; }
 
-    /// <summary>Its version in the cluster, or by this node's clock if it is <see cref="Private"/>.</summary>
+    /// <summary>
+    /// The entry's version in the cluster or, for a local-only entry, a version from this node's hybrid logical clock.
+    /// </summary>
     public ulong Version { get; set; }
 
-    /// <summary>Of its payload: the two sides of a split cluster may issue the same version.</summary>
+    /// <summary>
+    /// The CRC-32C checksum of the serialized payload. It is compared together with <see cref="Version"/>, because the
+    /// two sides of a network partition can assign the same version to different values.
+    /// </summary>
     public uint Checksum { get; init; }
 
-    /// <summary>Not null if it was never written to the cluster.</summary>
+    /// <summary>
+    /// The tag state of an entry that exists only in this instance's L1 cache, or null if the entry was written to the
+    /// cluster.
+    /// </summary>
     public PrivateTags? Private { get; set; }
 
-    /// <summary>Its place in the order of eviction. Guarded by the first level.</summary>
+    /// <summary>
+    /// This entry's node in the L1 cache's eviction list. Guarded by the lock of <see cref="FirstLevel"/>.
+    /// </summary>
     public LinkedListNode<LocalEntry>? Place { get; set; }
 
-    /// <summary>Whether it was read since eviction last passed it.</summary>
+    /// <summary>
+    /// The visited flag of SIEVE eviction: true if the entry has been read since the eviction scan last passed it.
+    /// </summary>
     public bool IsUsed { get; set; }
 
-    /// <summary>Whether it can be returned, with nothing else to do.</summary>
+    /// <summary>
+    /// Returns true if the entry can be served on the fast path: it is up to date, has not expired, and is not due for
+    /// an eager refresh.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsHit(long now) => IsCurrent(now) && now < _refreshAt && now < ExpiresAt && now < KeptUntil;
 
-    /// <summary>Whether it is known that nothing has replaced or removed it.</summary>
+    /// <summary>
+    /// Returns true if the entry is known not to have been overwritten or removed, so that the key's owner need not be
+    /// contacted.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsCurrent(long now) => _permit?.IsValid(now) ?? Private?.AreIntact(this, now) ?? false;
 
-    /// <summary>Takes what the owner has said of it.</summary>
-    /// <param name="permit">While this is valid, the owner has nothing newer.</param>
-    /// <param name="isExpired">A clear has left it only for fail-safe.</param>
+    /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
+    /// <param name="permit">
+    /// A change token that stays valid as long as the owner has no newer value, or null if the owner issued none.
+    /// </param>
+    /// <param name="isExpired">
+    /// True if the whole cache has been expired since the entry was stored, so that only fail-safe may return the
+    /// value.
+    /// </param>
     public void Confirm(CopyPermit? permit, bool isExpired)
     {
         if (isExpired) ExpiresAt = 0;
         if (permit is not null) _permit = permit;
     }
 
-    /// <summary>Whether the caller should begin an eager refresh.</summary>
+    /// <summary>
+    /// Returns true if the entry is due for an eager refresh and this caller should start it. At most one caller per
+    /// second gets true.
+    /// </summary>
     public bool TakeRefresh(long now)
     {
         long due = Volatile.Read(ref _refreshAt);

@@ -3,7 +3,10 @@ using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>An entry with its value: as an object if callers can share or clone that, else as bytes.</summary>
+/// <summary>
+/// An in-process (L1) cache entry with a typed value. The value is held as an object if it can be shared or
+/// shallow-copied, and otherwise as bytes that are deserialized for each caller.
+/// </summary>
 internal sealed class LocalValue<T>(HybridCall call, Reload? reload, long bytes, long now, long timeToLive)
     : LocalEntry(call, reload, bytes, now, timeToLive)
 {
@@ -12,23 +15,35 @@ internal sealed class LocalValue<T>(HybridCall call, Reload? reload, long bytes,
     private Sharing _sharing = Sharing.SameInstance;
     private T _value = default!;
 
-    /// <summary>Keeps an object that cannot change.</summary>
+    /// <summary>Sets the entry's value to an immutable object, which all callers will share.</summary>
     public void Share(T value) => _value = value;
 
-    /// <summary>Keeps a value that has come as bytes. Throws what its serializer throws.</summary>
-    /// <returns>The value for the first caller.</returns>
+    /// <summary>
+    /// Sets the entry's value from its serialized form. Exceptions from the serializer propagate to the caller.
+    /// </summary>
+    /// <returns>A deserialized object that the caller may use and modify.</returns>
     public T Keep(ValueCodec<T> codec, ReadOnlyMemory<byte> serialized)
     {
         T value = codec.Read(serialized);
         bool isDerived = codec.Sharing is Sharing.Clone && value?.GetType() != typeof(T);
         _sharing = isDerived ? Sharing.Deserialize : codec.Sharing;
-        if (_sharing is Sharing.Deserialize) (_codec, _bytes) = (codec, serialized);
-        else _value = value;
+        if (_sharing is Sharing.Deserialize)
+        {
+            _codec = codec;
+            _bytes = serialized;
+        }
+        else
+        {
+            _value = value;
+        }
+
         return _sharing is Sharing.Clone ? (T)Sharings.Clone(value!) : value;
     }
 
-    /// <summary>The value for one more caller.</summary>
-    /// <returns>False: its serializer, which has read it before, fails now.</returns>
+    /// <summary>
+    /// Gets the value for one caller, copying it if the type is mutable, and marks the entry as visited for eviction.
+    /// </summary>
+    /// <returns>False if the serializer threw, although it deserialized the same bytes successfully before.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryRead(out T value)
     {
@@ -46,7 +61,9 @@ internal sealed class LocalValue<T>(HybridCall call, Reload? reload, long bytes,
         }
         catch (Exception)
         {
-            return false;   // it is fetched anew, and a failure then is reported
+            // The caller fetches the entry from the cluster again, and reports the error if deserialization also fails
+            // then.
+            return false;
         }
     }
 }

@@ -1,14 +1,23 @@
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>What both levels have of a key.</summary>
-/// <param name="Entry">The entry, expired or not; null if there is none that can be read.</param>
-/// <param name="Value">Its value, for one caller.</param>
-/// <param name="Version">Of what the cluster has, also if that cannot be read; 0 = nothing.</param>
-/// <param name="Kind">A local hit, a hit or a miss; or the cluster failed.</param>
+/// <summary>The result of looking up a key in the in-process (L1) cache and the cluster (L2).</summary>
+/// <param name="Entry">
+/// The entry that was found, which may be expired, or null if there is no entry that can be deserialized.
+/// </param>
+/// <param name="Value">The entry's value, for use by a single caller.</param>
+/// <param name="Version">
+/// The version of the entry in the cluster, even if that entry cannot be deserialized, or 0 if there is none.
+/// </param>
+/// <param name="Kind">
+/// Whether the lookup was an L1 hit, a hit in the cluster, a miss, or a failed request to the cluster.
+/// </param>
 internal readonly record struct Lookup<T>(LocalValue<T>? Entry, T Value, ulong Version, HybridEventKind Kind)
 {
     public bool IsHit => Kind is HybridEventKind.LocalHit or HybridEventKind.Hit;
 
-    /// <summary>Whether there is an entry that was stored with fail-safe, and is not too old for it.</summary>
+    /// <summary>
+    /// Returns true if the lookup found an entry that was stored with fail-safe and whose fail-safe period has not
+    /// ended.
+    /// </summary>
     public bool HasStale(long now) => Entry is { Reload.Grace: > 0 } && now < Entry.GoneAt;
 }

@@ -5,38 +5,43 @@ using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>What stands in front of a serialized value in the cluster.</summary>
-/// <param name="Serializer">The format of the value.</param>
-/// <param name="Schema">The application's version of its type.</param>
-/// <param name="IsNull">The value is null, and has no bytes.</param>
-/// <param name="Reload">Null if the entry only expires.</param>
+/// <summary>The header that precedes each serialized <c>HybridCache</c> value that is stored in the cluster.</summary>
+/// <param name="Serializer">The ID of the serialization format in which the value was written.</param>
+/// <param name="Schema">The schema version that the application assigned to the value's type.</param>
+/// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
+/// <param name="Reload">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
 internal readonly record struct PayloadHeader(uint Serializer, int Schema, bool IsNull, Reload? Reload)
 {
-    //   'H' | format u8 = 1 | marks u8 | serializer u32 | schema i32 | reload, if marked | the value
+    // The binary layout of a payload:
     //
-    //   marks    1 null, 2 reload
-    //   reload   grace ms i64 | refresh ms i64 | last modified, ticks i64 | ETag | number of tags u8 | tags
+    //   'H' | format u8 = 1 | flags u8 | serializer u32 | schema i32 | reload info, if flagged | value
     //
-    // Numbers are little-endian; a text is its length i32 and its bytes. Times count back from the end of the entry,
-    // which its owner keeps, so no wall clocks have to agree (R10).
+    //   flags         1 = the value is null, 2 = reload info is present
+    //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
+    //
+    // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
+    // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need
+    // not agree.
 
     private const byte NullMark = 1;
     private const byte ReloadMark = 2;
 
     private static ReadOnlySpan<byte> Start => [(byte)'H', 1];
 
-    /// <summary>Reads bytes that anything may have written.</summary>
-    /// <returns>Whether they are a payload.</returns>
+    /// <summary>
+    /// Splits a payload into its header and the serialized value. The input is untrusted, because any client can write
+    /// to the cache group.
+    /// </summary>
+    /// <returns>False if the input does not start with a valid header.</returns>
     public static bool TryRead(ReadOnlyMemory<byte> payload, out PayloadHeader header, out ReadOnlyMemory<byte> value)
     {
-        (header, value) = (default, default);
+        header = default;
+        value = default;
         var reader = new SequenceReader<byte>(new(payload));
-        if (!reader.IsNext(Start, advancePast: true) || !reader.TryRead(out byte marks)
-            || marks > (NullMark | ReloadMark)
-            || !reader.TryReadLittleEndian(out int serializer) || !reader.TryReadLittleEndian(out int schema))
-        {
-            return false;
-        }
+        if (!reader.IsNext(Start, advancePast: true)) return false;
+        if (!reader.TryRead(out byte marks) || marks > (NullMark | ReloadMark)) return false;
+        if (!reader.TryReadLittleEndian(out int serializer)) return false;
+        if (!reader.TryReadLittleEndian(out int schema)) return false;
 
         bool hasReload = (marks & ReloadMark) != 0;
         header = new((uint)serializer, schema, (marks & NullMark) != 0, hasReload ? ReadReload(ref reader) : null);
@@ -62,14 +67,11 @@ internal readonly record struct PayloadHeader(uint Serializer, int Schema, bool 
 
     private static Reload? ReadReload(ref SequenceReader<byte> reader)
     {
-        if (!TryRead(ref reader, EntryLife.Longest, out long grace)
-            || !TryRead(ref reader, EntryLife.Longest, out long refresh)
-            || !TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)
-            || ReadText(ref reader) is not { } etag
-            || !reader.TryRead(out byte count) || count > PeerItem.MaxTags)
-        {
-            return null;
-        }
+        if (!TryRead(ref reader, EntryLife.Longest, out long grace)) return null;
+        if (!TryRead(ref reader, EntryLife.Longest, out long refresh)) return null;
+        if (!TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)) return null;
+        if (ReadText(ref reader) is not { } etag) return null;
+        if (!reader.TryRead(out byte count) || count > PeerItem.MaxTags) return null;
 
         var tags = new ReadOnlyMemory<byte>[count];
         for (int i = 0; i < count; i++) tags[i] = ReadText(ref reader);

@@ -6,14 +6,17 @@ using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>Makes entries of values and of bytes. What fails is an event, never an exception.</summary>
-/// <param name="codecs">The serializers.</param>
-/// <param name="longest">The most bytes of a value.</param>
-/// <param name="events">Where failures go.</param>
+/// <summary>
+/// Converts between application objects and the serialized payloads that are stored in the cluster, and creates the
+/// matching L1 entries. Serialization failures are reported as cache events instead of being thrown.
+/// </summary>
+/// <param name="codecs">Provides the serializer for each type.</param>
+/// <param name="longest">The maximum size of a serialized value in bytes.</param>
+/// <param name="events">Receives serialization failures.</param>
 internal sealed class Payloads(ValueCodecs codecs, long longest, HybridEvents events)
 {
-    /// <summary>Makes an entry of what the cluster has.</summary>
-    /// <returns>Null: it cannot be read as this type.</returns>
+    /// <summary>Deserializes a payload that was read from the cluster, and creates an L1 entry for it.</summary>
+    /// <returns>The entry, or null if the payload cannot be deserialized as <typeparamref name="T"/>.</returns>
     public LocalValue<T>? Read<T>(HybridCall call, in PeerResult found, long sentAt, out T value)
     {
         value = default!;
@@ -22,8 +25,8 @@ internal sealed class Payloads(ValueCodecs codecs, long longest, HybridEvents ev
         {
             ValueCodec<T> codec = codecs.Of<T>();
             if (PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
-                && header.Serializer == codec.Id && header.Schema == (call.Options.SchemaVersion ?? 0)
-                && bytes.Length <= longest && (!header.IsNull || value is null))
+                && IsCompatible(header, codec, call)
+                && bytes.Length <= longest)
             {
                 var entry = new LocalValue<T>(call, header.Reload, found.Length, sentAt, found.TimeToLive)
                 {
@@ -43,13 +46,19 @@ internal sealed class Payloads(ValueCodecs codecs, long longest, HybridEvents ev
         return null;
     }
 
-    /// <summary>Makes an entry of a caller's value, which the caller may change afterwards.</summary>
-    /// <returns>The entry, or null if the value cannot be serialized; and what to cache, or null if nothing.</returns>
+    /// <summary>
+    /// Serializes a value and creates an L1 entry for it. The entry holds its own copy of a mutable value, so the
+    /// caller may modify the value afterwards.
+    /// </summary>
+    /// <returns>
+    /// The L1 entry, which is null if serialization failed, and the item to store in the cluster, which is null if the
+    /// value must not be cached.
+    /// </returns>
     public (LocalValue<T>? Entry, PeerItem? Item) Write<T>(HybridCall call, T value, in EntryLife life, long now)
     {
         try
         {
-            // An object that stays here, is shared, and has a size needs no bytes.
+            // Serialization is skipped for an immutable object that is stored only in L1 and has an explicit size.
             ValueCodec<T> codec = codecs.Of<T>();
             bool isShared = value is null || codec.Sharing is Sharing.SameInstance;
             bool hasBytes = value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
@@ -75,6 +84,13 @@ internal sealed class Payloads(ValueCodecs codecs, long longest, HybridEvents ev
             events.Note(HybridEventKind.Unwritable, call.Text, call.Tags, fault);
             return (null, null);
         }
+    }
+
+    private static bool IsCompatible<T>(in PayloadHeader header, ValueCodec<T> codec, HybridCall call)
+    {
+        if (header.Serializer != codec.Id) return false;
+        if (header.Schema != (call.Options.SchemaVersion ?? 0)) return false;
+        return !header.IsNull || default(T) is null;
     }
 
     private static uint ChecksumOf(ReadOnlySpan<byte> bytes)

@@ -2,10 +2,16 @@ using System.Collections.Immutable;
 
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
-/// <summary>An entry's data for fail-safe and eager refresh.</summary>
-/// <param name="Grace">For how many milliseconds before its end it is expired, and serves only for fail-safe.</param>
-/// <param name="Refresh">For how many before that a hit loads it anew.</param>
-/// <param name="Tags">Its tags, which it keeps when fail-safe stores it again.</param>
+/// <summary>The metadata that a <c>HybridCache</c> entry needs for fail-safe and eager refresh.</summary>
+/// <param name="Grace">
+/// The length of the fail-safe period in milliseconds. During this last part of its time to live, the entry counts as
+/// expired and only fail-safe may return it.
+/// </param>
+/// <param name="Refresh">
+/// The length of the eager refresh period in milliseconds. During this period just before the entry expires, a hit
+/// reloads the value in the background.
+/// </param>
+/// <param name="Tags">The entry's tags, which are attached again when fail-safe stores the entry again.</param>
 internal sealed record Reload(long Grace, long Refresh, ImmutableArray<ReadOnlyMemory<byte>> Tags)
 {
     /// <inheritdoc cref="PinyonEntryContext.ETag"/>
