@@ -1,18 +1,20 @@
 namespace Pinyon.Server;
 
-/// <summary>The exit codes of the process.</summary>
+/// <summary>The exit codes of the <c>pinyon-server</c> process.</summary>
 internal static class ExitCodes
 {
-    /// <summary>Stopped on request, or printed help or version.</summary>
+    /// <summary>The command succeeded: the server stopped on request, or printed its help or version.</summary>
     public const int Ok = 0;
 
-    /// <summary><c>--check</c>: the configuration is good, but a loader failed.</summary>
+    /// <summary><c>--check</c> found the configuration valid, but at least one loader failed its test load.</summary>
     public const int LoaderFailed = 1;
 
-    /// <summary><c>--health</c> found no node that is ready.</summary>
+    /// <summary><c>--health</c> could not reach the node, or the node is not ready.</summary>
     public const int NotReady = 1;
 
-    /// <summary>Not started: the configuration is wrong, and every fault was printed. Or stopped, because another node
-    /// has this node's name.</summary>
+    /// <summary>
+    /// The server did not start because its configuration is invalid, and all validation errors were printed. Also used
+    /// when the server stopped because another node has the same name.
+    /// </summary>
     public const int BadConfiguration = 2;
 }

@@ -1,22 +1,30 @@
 namespace Pinyon.Server;
 
-/// <summary>Gives memory back to the system after a burst of messages.</summary>
+/// <summary>
+/// A background service that returns unused managed heap memory to the operating system after a burst of traffic.
+/// </summary>
 /// <remarks>
-/// Entries lie outside the heap, so the heap is small: what is on its way. When a flood is over, little is allocated,
-/// the garbage collector does not run, and what the flood took would stay for hours.
+/// Cache entries are stored in native memory, so the managed heap holds only messages in transit and is normally small.
+/// After a burst, the process allocates so little that the garbage collector does not run, and the grown heap would
+/// stay committed for hours. This service detects that state and forces a compacting collection.
 /// </remarks>
-/// <param name="time">The clock.</param>
+/// <param name="time">The clock for the periodic check.</param>
 internal sealed class HeapTrim(TimeProvider time) : IHostedService, IDisposable
 {
-    /// <summary>A heap that is no larger is left alone.</summary>
+    /// <summary>The heap size, in bytes, below which a collection is never forced.</summary>
     private const long SmallHeap = 32 << 20;
 
-    /// <summary>Intervals in which a node that is busy goes on with a large heap: the pause would delay many.</summary>
+    /// <summary>
+    /// The maximum number of check intervals for which a forced collection is postponed while the node is busy. A GC
+    /// pause on a busy node would delay many requests.
+    /// </summary>
     private const int MostDelays = 30;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    /// <summary>A node that takes more processor time in an interval is busy.</summary>
+    /// <summary>
+    /// The node counts as busy if the process uses more than this much CPU time during one check interval.
+    /// </summary>
     private static readonly TimeSpan LittleWork = Interval / 20;
 
     private ITimer? _timer;
@@ -39,13 +47,17 @@ internal sealed class HeapTrim(TimeProvider time) : IHostedService, IDisposable
 
     public void Dispose() => _timer?.Dispose();
 
-    /// <summary>What the collector has from the system, or has filled since it last ran.</summary>
+    /// <summary>
+    /// Returns the size of the managed heap in bytes: the memory committed at the last collection or the memory
+    /// allocated now, whichever is larger.
+    /// </summary>
     private static long HeapSize() =>
         Math.Max(GC.GetGCMemoryInfo(GCKind.Any).TotalCommittedBytes, GC.GetTotalMemory(forceFullCollection: false));
 
     /// <summary>
-    /// Collects if there is much more than what was needed the last time, and the collector has not run by itself: then
-    /// the node has little to do, and a pause of 50 ms delays few.
+    /// Forces a compacting collection if the heap is much larger than it was after the previous one, and the garbage
+    /// collector has not run since the last check. The node is then nearly idle, so a pause of about 50 ms delays few
+    /// requests.
     /// </summary>
     private void Look()
     {
@@ -57,7 +69,8 @@ internal sealed class HeapTrim(TimeProvider time) : IHostedService, IDisposable
         _worked = worked;
         if (!isQuiet || (isBusy && ++_delays < MostDelays)) return;
         _delays = 0;
-        _needed /= 2;   // it may have been needed for a moment only
+        // Decay the baseline, because the heap size measured after the last collection may have been a short peak.
+        _needed /= 2;
         if (HeapSize() < SmallHeap + (2 * _needed)) return;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         _needed = HeapSize();

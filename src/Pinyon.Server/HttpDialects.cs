@@ -8,15 +8,18 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server;
 
-/// <summary>Every HTTP path of a node. A new dialect is a file in Http/, and its lines in this table.</summary>
+/// <summary>
+/// The routing table of the server, which maps every HTTP path to its handler. To add an HTTP API, write its handlers
+/// in a new class and add their routes here.
+/// </summary>
 /// <remarks>
-/// One rule: a path of this table is ours, exactly as the client sends it; every other path belongs to the dialect at
-/// the root. docs/protocols/http.md lists them. GET and HEAD need the right to read and the other methods the right to
-/// write, unless a line says otherwise.
+/// A route matches the request path exactly as the client sent it. Any path without its own route goes to the
+/// compatibility API that is configured for the root. The paths are documented in docs/protocols/http.md. Unless a
+/// route says otherwise, GET and HEAD require the read permission, and all other methods require the write permission.
 /// </remarks>
 internal sealed class HttpDialects
 {
-    private static readonly RequestFault NotTheApi = RequestFault.Missing("This port answers only /api?key={key}.");
+    private static readonly RequestFault NotTheApi = RequestFault.Missing("This port serves only /api?key={key}.");
 
     public HttpDialects(
         DialectOptions options,
@@ -26,7 +29,8 @@ internal sealed class HttpDialects
         RequestBodies bodies,
         LongAnswer longAnswer)
     {
-        (Keyspace usual, Keyspace api) = (keyspaces[PinyonNodeOptions.DefaultGroup], keyspaces[options.ApiGroup]);
+        Keyspace usual = keyspaces[PinyonNodeOptions.DefaultGroup];
+        Keyspace api = keyspaces[options.ApiGroup];
         var sdcs = new SdcsApi(usual, bodies, longAnswer);
         var gee = new GeecacheApi(api, keyspaces, longAnswer);
         var python = new PythonCacheApi(keyspaces, longAnswer);
@@ -55,10 +59,16 @@ internal sealed class HttpDialects
         ApiPortRoutes = [geeApi, new("", context => Replies.FaultAsync(context, NotTheApi))];
     }
 
-    /// <summary>The first that matches answers; the last one matches every path.</summary>
+    /// <summary>
+    /// The routes of the main HTTP port, in matching order. The first match handles the request, and the last route
+    /// matches every path.
+    /// </summary>
     public HttpRoute[] Routes { get; }
 
-    /// <summary>The same for the port that has only the API of GeeCache.</summary>
+    /// <summary>
+    /// The routes of the optional <c>--api-port</c>, which serves only GeeCache's <c>/api</c> endpoint. The last route
+    /// responds to every other path with 404.
+    /// </summary>
     public HttpRoute[] ApiPortRoutes { get; }
 
     private static HttpRoute[] AlsoUnder(string prefix, params HttpRoute[] routes) =>

@@ -1,24 +1,32 @@
 namespace Pinyon.Server;
 
 /// <summary>
-/// The keys of one group of a standalone node, as front ends see them: one flat space, any node answers any key.
+/// The cache operations that the server's front ends (the HTTP APIs and the shell) can perform on one cache group. It
+/// hides the cluster from them: any node serves any key.
 /// </summary>
 internal sealed class Keyspace(Group group)
 {
-    /// <summary>Flag of a value that is JSON text; a value without it is the bytes of a string.</summary>
+    /// <summary>
+    /// The entry flag that marks a value as JSON text. A value without this flag is treated as a plain string.
+    /// </summary>
     public const uint JsonFlag = 1;
 
-    /// <summary>Counters of this node for the group.</summary>
+    /// <summary>This node's statistics for the cache group.</summary>
     public GroupStatistics Statistics => group.Statistics;
 
-    /// <summary>The entry of a key, loaded if the group has a loader and it is missing.</summary>
-    /// <param name="key">The key.</param>
+    /// <summary>
+    /// Gets the entry for a key. If the key is missing and the group has a loader, loads the value first.
+    /// </summary>
+    /// <param name="key">The key to read.</param>
     /// <param name="cancellationToken">Cancelled when the client has disconnected.</param>
-    /// <returns>The entry; a long value is a stream, to be disposed.</returns>
+    /// <returns>
+    /// The entry, or null if the key is not found. A large value is returned as a stream, which the caller must
+    /// dispose.
+    /// </returns>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.OpenAsync(key, cancellationToken);
 
-    /// <summary>Keeps a value.</summary>
+    /// <summary>Stores a value under a key, replacing any existing value.</summary>
     public ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken) =>
         group.SetAsync(key, value, cancellationToken);
 
@@ -28,7 +36,7 @@ internal sealed class Keyspace(Group group)
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken) =>
         group.SetManyAsync(values, cancellationToken);
 
-    /// <summary>Removes the entry of a key; false if there was none.</summary>
+    /// <summary>Removes the entry for a key. Returns false if the key did not exist.</summary>
     public ValueTask<bool> DeleteAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.RemoveAsync(key, cancellationToken);
 

@@ -5,11 +5,14 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server;
 
-/// <summary>Logs the start and the end of the process; the node itself logs the changes of its members.</summary>
+/// <summary>
+/// Logs the startup and shutdown of the server, including its endpoints and any configuration warnings. Membership
+/// changes are logged by the node itself.
+/// </summary>
 internal sealed partial class LifeLog(
     PinyonNode node, ServerOptions options, ILoggerFactory loggers) : IHostedLifecycleService
 {
-    // A short category: with the name of a node before them, these lines fit 100 columns.
+    // Use a short log category, so that these lines fit in 100 columns even when they are prefixed with a node name.
     private readonly ILogger _logger = loggers.CreateLogger("Pinyon");
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -23,13 +26,17 @@ internal sealed partial class LifeLog(
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Every endpoint listens now.</summary>
+    /// <summary>
+    /// Logs that the server is ready, once all of its endpoints are listening. Warns if bearer tokens would cross the
+    /// network unencrypted.
+    /// </summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
         BindAddress open = IPAddress.IsLoopback(options.Http.Address) ? options.ApiPort ?? options.Http : options.Http;
-        if (options.HttpSecurity.TokensFile is not null && !isEncrypted && !IPAddress.IsLoopback(open.Address))
+        bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
+        if (hasUnencryptedTokens && !IPAddress.IsLoopback(open.Address))
         {
             LogOpenTokens(_logger, open, Settings.HttpCert.Flag, Settings.HttpKey.Flag);
         }
@@ -64,15 +71,15 @@ internal sealed partial class LifeLog(
     [LoggerMessage(7, LogLevel.Information, "{Translation}")]
     private static partial void LogTranslation(ILogger logger, string translation);
 
-    [LoggerMessage(8, LogLevel.Information, "/api?key= is also at {Api}")]
+    [LoggerMessage(8, LogLevel.Information, "Also serving /api?key= at {Api}")]
     private static partial void LogApiPort(ILogger logger, BindAddress api);
 
     [LoggerMessage(6, LogLevel.Warning,
-        "Clients send their tokens to {Http} unencrypted, and everyone on the way can use them. Give this node a "
-            + "certificate: {Cert} and {Key}.")]
+        "Clients send their tokens to {Http} unencrypted, so anyone on the network path can steal them. Enable TLS "
+            + "with {Cert} and {Key}.")]
     private static partial void LogOpenTokens(ILogger logger, BindAddress http, string cert, string key);
 
-    [LoggerMessage(2, LogLevel.Information, "{Name} is stopping: it finishes requests in flight.")]
+    [LoggerMessage(2, LogLevel.Information, "{Name} is stopping: waiting for in-flight requests to complete.")]
     private static partial void LogStopping(ILogger logger, string name);
 
     [LoggerMessage(3, LogLevel.Information, "{Name} has stopped.")]

@@ -5,14 +5,21 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server;
 
-/// <summary>Tries loaders with one key each: all of them for <c>--check</c>, and databases when a node starts.
+/// <summary>
+/// Tests the configured loaders by loading one key with each. <c>--check</c> tests all loaders; at startup, the server
+/// tests only the database loaders.
 /// </summary>
-/// <remarks>A node only logs the result: a cache is needed most while its database is in trouble.</remarks>
+/// <remarks>
+/// A failure at startup is only logged and does not stop the server, because a cache is needed most while its database
+/// has problems.
+/// </remarks>
 internal sealed partial class LoaderCheck(
     ServerOptions options, ServerGroups groups, ILoggerFactory loggers, TimeProvider time) : BackgroundService
 {
-    /// <summary>Prints a line for each configured group.</summary>
-    /// <returns>The exit code.</returns>
+    /// <summary>
+    /// Implements <c>--check</c>: tests the loader of each configured group, and prints one result line per group.
+    /// </summary>
+    /// <returns>The exit code of the process.</returns>
     public static async Task<int> PrintAsync(ServerOptions options, TextWriter output, TimeProvider time)
     {
         await output.WriteLineAsync("ok      the configuration");
@@ -49,8 +56,8 @@ internal sealed partial class LoaderCheck(
         return new Outcome(group.Name, result.Kind is LoadKind.Found or LoadKind.NotFound, result.Kind switch
         {
             LoadKind.Found => $"The key '{setting.CheckKey}' has {result.Bytes.Length} bytes.",
-            LoadKind.NotFound => $"The origin answers, and has no key '{setting.CheckKey}'.",
-            LoadKind.TimedOut => $"No answer within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
+            LoadKind.NotFound => $"The origin is reachable, and has no key '{setting.CheckKey}'.",
+            LoadKind.TimedOut => $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
             _ => result.Message,
         });
     }
@@ -63,7 +70,7 @@ internal sealed partial class LoaderCheck(
         Task<LoadResult> load = Task.Factory.StartNew(
             () => group.Loader!(key, new LoadContext(group.Name, isRefresh: false), token).AsTask(),
             token,
-            TaskCreationOptions.LongRunning,   // it may block
+            TaskCreationOptions.LongRunning, // Use a dedicated thread, because the loader may block.
             TaskScheduler.Default).Unwrap();
         try
         {
@@ -71,7 +78,7 @@ internal sealed partial class LoaderCheck(
         }
         catch (Exception) when (!load.IsCompleted)
         {
-            // The process may end next: give the cancellation a moment to reach the database.
+            // The process may exit next, so wait up to a second for the cancellation to reach the database.
             await Task.WhenAll(call.CancelAsync(), load)
                 .WaitAsync(TimeSpan.FromSeconds(1), time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -83,10 +90,12 @@ internal sealed partial class LoaderCheck(
         }
     }
 
-    [LoggerMessage(20, LogLevel.Information, "The database of the group {Group} answers its query.")]
+    [LoggerMessage(20, LogLevel.Information, "The test query on the database of group {Group} succeeded.")]
     private static partial void LogWorks(ILogger logger, string group);
 
-    [LoggerMessage(21, LogLevel.Warning, "The group {Group} cannot load now; every miss tries again. {Reason}")]
+    [LoggerMessage(21, LogLevel.Warning,
+        "The test query on the database of group {Group} failed. Check the database and the query; every cache miss "
+            + "tries again. {Reason}")]
     private static partial void LogFails(ILogger logger, string group, string reason);
 
     private sealed record Outcome(string Group, bool Works, string Text);

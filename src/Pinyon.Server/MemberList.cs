@@ -2,7 +2,9 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;
 
-/// <summary>The members of the cluster, as front ends see them.</summary>
+/// <summary>
+/// Lets the server's front ends list and ping the members of the cluster, without exposing the rest of the node.
+/// </summary>
 internal sealed class MemberList(PinyonNode node, ServerOptions options)
 {
     public string OwnName => node.Self.Name;
@@ -10,7 +12,10 @@ internal sealed class MemberList(PinyonNode node, ServerOptions options)
     /// <summary>The members that are alive or suspect, sorted by name.</summary>
     public IEnumerable<Member> Living => node.Membership.Current.Members.Where(member => member.IsLiving);
 
-    /// <summary>Their names, and those of the members that the configuration expects.</summary>
+    /// <summary>
+    /// The names of the live members, followed by the names of the members that the configuration expects. A name can
+    /// occur twice.
+    /// </summary>
     public IEnumerable<string> Names => Living.Select(member => member.Name).Concat(options.ExpectedMembers);
 
     /// <inheritdoc cref="PinyonNode.PingAsync"/>

@@ -2,13 +2,18 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Server;
 
-/// <summary>Raises the limit of open files to the hard one, as .NET does at its start, but not in native executables.
+/// <summary>
+/// Raises the process's soft limit on open files to the hard limit. The .NET runtime normally does this at startup, but
+/// native AOT executables do not.
 /// </summary>
 internal static partial class OpenFileLimit
 {
-    private const int OpenFiles = 7;   // RLIMIT_NOFILE of Linux
+    private const int OpenFiles = 7; // RLIMIT_NOFILE on Linux
 
-    /// <summary>Leaves the limit as it is where it cannot be raised.</summary>
+    /// <summary>
+    /// Raises the soft limit on open files to the hard limit. Does nothing on systems other than Linux, or if the
+    /// system call fails.
+    /// </summary>
     public static void Raise()
     {
         if (!OperatingSystem.IsLinux() || GetLimit(OpenFiles, out Limits limits) != 0) return;

@@ -6,13 +6,15 @@ using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
 
-/// <summary>The paths at which a node reports on itself, and is asked to leave.</summary>
-/// <param name="node">The node.</param>
-/// <param name="keyspaces">Its groups by name.</param>
-/// <param name="connections">The connections of its clients.</param>
-/// <param name="bodies">The bodies of their requests.</param>
-/// <param name="access">Knows what each request may do.</param>
-/// <param name="services">The services of the process.</param>
+/// <summary>
+/// The administrative HTTP routes: health, statistics, key explanation, graceful leave, metrics and the dashboard.
+/// </summary>
+/// <param name="node">The node that the routes report on.</param>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="connections">The limiter that tracks client connections, for the statistics.</param>
+/// <param name="bodies">The reader that tracks the memory of request bodies, for the statistics.</param>
+/// <param name="access">Determines the permissions of each request.</param>
+/// <param name="services">The server's services.</param>
 internal sealed class OperatorRoutes(
     PinyonNode node,
     IReadOnlyDictionary<string, Keyspace> keyspaces,
@@ -22,7 +24,7 @@ internal sealed class OperatorRoutes(
     IServiceProvider services)
 {
     private const string OtherMembers =
-        "Other nodes have used another list of members for 10 s. Reads can be stale: give every node the same list.";
+        "Other nodes have used a different member list for 10 s. Reads can be stale: give every node the same list.";
 
     public HttpRoute[] All =>
     [

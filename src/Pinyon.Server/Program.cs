@@ -4,7 +4,8 @@ using Pinyon.Server.Supervision;
 
 OpenFileLimit.Raise();
 
-// .NET looks for certificates in the user's home directory, and throws for a service's user that has none.
+// .NET looks for certificates in the user's home directory, and throws if a service account has none. Fall back to the
+// root directory.
 if (Environment.GetEnvironmentVariable("HOME") is null or "") Environment.SetEnvironmentVariable("HOME", "/");
 ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(args));
 if (configuration.Text is { } text)

@@ -2,7 +2,10 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;
 
-/// <summary>Logs when all expected members are there, in the words that scripts around springcache wait for.</summary>
+/// <summary>
+/// Logs a message once all expected members have joined the cluster. The message has springcache's exact wording,
+/// because scripts written for springcache wait for it.
+/// </summary>
 internal sealed partial class RegistrationLog(PinyonNode node, ServerOptions options, ILogger<RegistrationLog> logger)
     : ICompanion
 {
@@ -20,7 +23,7 @@ internal sealed partial class RegistrationLog(PinyonNode node, ServerOptions opt
     private string MissingIn(MembershipSnapshot snapshot) => string.Join(", ", options.ExpectedMembers.Except(
         snapshot.Members.Where(member => member.IsLiving).Select(member => member.Name), StringComparer.Ordinal));
 
-    [LoggerMessage(1, LogLevel.Information, "Not registered yet: {Names}. This node answers without them.")]
+    [LoggerMessage(1, LogLevel.Information, "Not registered yet: {Names}. This node serves requests without them.")]
     private static partial void LogMissing(ILogger logger, string names);
 
     [LoggerMessage(2, LogLevel.Information, "other servers are registered")]

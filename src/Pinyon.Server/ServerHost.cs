@@ -19,21 +19,27 @@ using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
 
-/// <summary>Builds a node: the cache, its front ends, and the endpoint for its peers.</summary>
+/// <summary>Builds and runs the standalone server: the cache node, its HTTP front end and its peer port.</summary>
 internal static class ServerHost
 {
     /// <summary>
-    /// The longest request line: a key of maximum length with every byte escaped, and the rest of the line.
+    /// The maximum length of an HTTP request line in bytes. It fits a key of maximum length with every byte
+    /// percent-encoded, plus 4 KB for the rest of the line.
     /// </summary>
     private const int MaxRequestLine = (3 * CacheKey.MaxLength) + (4 << 10);
 
-    /// <summary>More of an answer waits in memory only while the client reads.</summary>
+    /// <summary>
+    /// The maximum number of response bytes that Kestrel buffers per connection. Further writes wait until the client
+    /// reads.
+    /// </summary>
     private const int MaxResponseBuffer = 16 << 10;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
-    /// <summary>Builds the node without starting it; disposing the application disposes the node.</summary>
+    /// <summary>
+    /// Builds the server application without starting it. Disposing the application also disposes the node.
+    /// </summary>
     public static WebApplication Build(ServerOptions options) => Build(options, TimeProvider.System);
 
     /// <inheritdoc cref="Build(ServerOptions)"/>
@@ -55,12 +61,16 @@ internal static class ServerHost
         return app;
     }
 
-    /// <summary>Runs the node until a signal ends it. Its entries go to other members first, while it still answers
-    /// clients; the time of the host's own end counts from then on.</summary>
-    /// <returns>The exit code.</returns>
+    /// <summary>
+    /// Runs the server until it is asked to stop. At shutdown, first migrates the node's entries to other members while
+    /// still serving clients, and only then stops the host, so the host's shutdown timeout does not include the
+    /// migration.
+    /// </summary>
+    /// <returns>The exit code of the process.</returns>
     public static async Task<int> RunAsync(WebApplication app)
     {
-        // A closed terminal is an ordinary stop. Under nohup the signal stays ignored.
+        // Treat SIGHUP, which is sent when the terminal closes, as a graceful stop. Under nohup the signal remains
+        // ignored.
         using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
         {
             signal.Cancel = true;
@@ -74,7 +84,8 @@ internal static class ServerHost
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
-            // Even if its end came while it was starting, it may have entries of others already.
+            // Continue with the graceful shutdown. Even if the stop request came during startup, the node may already
+            // have imported entries from other members.
         }
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
@@ -94,8 +105,8 @@ internal static class ServerHost
         var access = services.GetRequiredService<ClientAccess>();
         var all = new HttpFrontEnd(logger, access, Traced(dialects.Routes));
         if (options.ApiPort is not { } apiPort) return all.AnswerAsync;
-        var api = new HttpFrontEnd(logger, access, Traced(dialects.ApiPortRoutes));
-        return context => (IsAt(apiPort, context.Connection) ? api : all).AnswerAsync(context);
+        var apiFrontEnd = new HttpFrontEnd(logger, access, Traced(dialects.ApiPortRoutes));
+        return context => (IsAt(apiPort, context.Connection) ? apiFrontEnd : all).AnswerAsync(context);
 
         HttpRoute[] Traced(HttpRoute[] routes) => options.Otlp is null ? routes : [.. routes.Select(RequestTraces.Of)];
 
@@ -130,7 +141,8 @@ internal static class ServerHost
         services.AddSingleton(time);
         services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         services.AddSingleton<ServerGroups>();
-        services.AddHostedService<LifeLog>();   // before the node, whose start may take seconds
+        // Register before the node, so that warnings are logged before the node's startup, which can take seconds.
+        services.AddHostedService<LifeLog>();
         services.AddPinyon(options.Describe);
         services.AddOptions<PinyonOptions>().Configure<ServerGroups>(
             (pinyon, groups) => groups.All.ToList().ForEach(pinyon.Groups.Add));
@@ -149,8 +161,10 @@ internal static class ServerHost
         services.AddSingleton<Heartbeats>();
     }
 
-    /// <summary>Adds a source of members that is not the node's own: the node finds it as it finds that of any
-    /// application, and it ends with the host.</summary>
+    /// <summary>
+    /// Registers the configured membership provider (file, DNS or etcd), if any. The node resolves the provider from
+    /// the services, as it does in any application, and the host disposes the provider.
+    /// </summary>
     private static void AddMembership(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
         if (options.MembersFile is { } file)
@@ -176,14 +190,16 @@ internal static class ServerHost
     {
         logging.SetMinimumLevel(options.LogLevel);
         logging.AddFilter("Microsoft", LogLevel.Warning);
-        logging.AddFilter("Grpc", LogLevel.Warning);   // it logs each call that a member gives up, with a stack
+        // At lower levels, gRPC logs a stack trace for every call that a member cancels.
+        logging.AddFilter("Grpc", LogLevel.Warning);
 
-        // It logs each request as information, and at any other level only makes an activity and a scope for each.
+        // Turn this category off completely. At Information it logs every request, and at any other level it still
+        // creates an activity and a logging scope per request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
         if (options.Otlp is { } otlp) OtlpExport.Add(logging, otlp, options.Name);
 
-        // Each provider writes for a limit in front of it.
+        // Wrap every logger provider in a rate limiter, so that clients cannot flood the log.
         foreach (var provider in logging.Services.Where(each => each.ServiceType == typeof(ILoggerProvider)).ToList())
         {
             logging.Services.Remove(provider);
@@ -214,7 +230,7 @@ internal static class ServerHost
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MinRequestBodyDataRate = null;   // RequestBodies has one
+        kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodies enforces its own minimum data rate.
         kestrel.Limits.MaxRequestLineSize = MaxRequestLine;
         kestrel.Limits.MaxRequestBufferSize = MaxRequestLine;
         kestrel.Limits.MaxResponseBufferSize = MaxResponseBuffer;
@@ -225,11 +241,13 @@ internal static class ServerHost
 
         void Configure(ListenOptions listen)
         {
-            listen.Protocols = HttpProtocols.Http1;   // with HTTP/2 a connection could hold a hundred requests
+            // Allow only HTTP/1.1. With HTTP/2, one connection could have a hundred concurrent requests and bypass the
+            // connection limit.
+            listen.Protocols = HttpProtocols.Http1;
             listen.GiveBackPlaces();
             kestrel.ApplicationServices.GetRequiredService<Heartbeats>().Use(listen);
             kestrel.ApplicationServices.GetService<HttpCertificate>()?.Use(listen);
-            listen.AnswerHalfClosed();   // by what is decrypted
+            listen.AnswerHalfClosed(); // Add this after TLS, because it has to wrap the decrypted stream.
         }
     }
 }

@@ -5,11 +5,17 @@ using Pinyon.Store;
 
 namespace Pinyon.Server;
 
-/// <summary>What only shows when a node starts, in sentences: memory or a port taken since the check of the
-/// configuration, or what only the node can judge.</summary>
+/// <summary>
+/// Converts expected startup exceptions to error messages for the user. These are errors that the configuration check
+/// cannot detect, such as a port or memory that became unavailable after the check, or options that only the node
+/// validates.
+/// </summary>
 internal static class StartFaults
 {
-    /// <summary>The sentences; none for an exception that is not expected, whose stack trace is worth having.</summary>
+    /// <summary>
+    /// Returns the error messages for an expected startup exception. Returns an empty list for any other exception,
+    /// which should be allowed to propagate with its stack trace.
+    /// </summary>
     public static IReadOnlyList<string> Of(Exception exception) => exception switch
     {
         OptionsValidationException faulty => [.. faulty.Failures],

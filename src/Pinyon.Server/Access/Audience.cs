@@ -1,17 +1,20 @@
 namespace Pinyon.Server.Access;
 
-/// <summary>The clients that may use a route, if the node has tokens.</summary>
+/// <summary>
+/// Specifies which permission a client's bearer token needs for an HTTP route. Applies only when the server is
+/// configured with tokens.
+/// </summary>
 internal enum Audience
 {
-    /// <summary>GET and HEAD need the right to read, other methods the right to write.</summary>
+    /// <summary>GET and HEAD require the read permission, and all other methods require the write permission.</summary>
     Clients,
 
-    /// <summary>All methods need the right to write: GET changes something too.</summary>
+    /// <summary>Every method requires the write permission, because even a GET on this route modifies data.</summary>
     Writers,
 
-    /// <summary>Needs the right to see and change the cluster.</summary>
+    /// <summary>Every method requires the admin permission, which allows inspecting and changing the cluster.</summary>
     Operators,
 
-    /// <summary>Needs no token, so the answer must not reveal anything.</summary>
+    /// <summary>No token is required, so the route's response must not reveal sensitive information.</summary>
     Everybody,
 }

@@ -4,33 +4,44 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>What each request may do, by its bearer token (RFC 6750). Without a file of tokens: everything.</summary>
+/// <summary>
+/// Authenticates HTTP requests by their bearer token (RFC 6750), and determines their permissions. If no token file is
+/// configured, every request has all permissions.
+/// </summary>
 internal sealed class ClientAccess : IDisposable
 {
     private const string Scheme = "Bearer ";
 
     private readonly WatchedFiles<TokenList>? _tokens;
 
-    /// <param name="file">The file of tokens, which is read again every second; null: there is none.</param>
-    /// <param name="logger">Gets one line for each change.</param>
-    /// <param name="time">The clock that says when to read it again.</param>
-    /// <exception cref="InvalidDataException">The file cannot be used; the message says why.</exception>
+    /// <summary>Loads the token file and starts polling it for changes.</summary>
+    /// <param name="file">
+    /// The path of the token file, which is reloaded every second, or null to disable authentication.
+    /// </param>
+    /// <param name="logger">Receives one message each time the file changes.</param>
+    /// <param name="time">The clock for the reload timer.</param>
+    /// <exception cref="InvalidDataException">The token file cannot be read or is invalid.</exception>
     public ClientAccess(string? file, ILogger logger, TimeProvider time) =>
         _tokens = file is null
             ? null
             : new WatchedFiles<TokenList>([file], SmallFile.Load, read => TokenList.Parse(read[0]), logger, time);
 
-    /// <summary>Whether clients have tokens.</summary>
+    /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool HasTokens => _tokens is not null;
 
-    /// <summary>What a request may do; null: it has no token, or one that is not known.</summary>
-    /// <param name="authorization">The header of that name.</param>
-    public Rights? RightsOf(StringValues authorization) =>
-        _tokens is null ? Rights.All
-        : authorization is [{ } text] && text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
+    /// <summary>
+    /// Returns the permissions of a request, or null if authentication is enabled and the request's bearer token is
+    /// missing or unknown.
+    /// </summary>
+    /// <param name="authorization">The request's <c>Authorization</c> header.</param>
+    public Rights? RightsOf(StringValues authorization)
+    {
+        if (_tokens is null) return Rights.All;
+        return authorization is [{ } text] && text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
             ? _tokens.Current.RightsOf(text[Scheme.Length..].Trim())
             : null;
+    }
 
-    /// <summary>Stops reading the file.</summary>
+    /// <summary>Stops polling the token file.</summary>
     public void Dispose() => _tokens?.Dispose();
 }

@@ -7,12 +7,14 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>The certificate by which clients know this node. Its files are read every second; new connections use what
-/// they contain.</summary>
+/// <summary>
+/// Provides the TLS certificate of the server's HTTP endpoints. The certificate files are reloaded every second, so new
+/// connections use a renewed certificate without a restart.
+/// </summary>
 internal sealed class HttpCertificate : IDisposable
 {
-    // TLS 1.3 has been in OpenSSL since 2018, but Windows has it only since Windows 11 and Server 2022: .NET clients on
-    // older ones, which are still supported, speak 1.2.
+    // TLS 1.2 remains enabled for .NET clients on older, still supported versions of Windows. OpenSSL has had TLS 1.3
+    // since 2018, but Windows has it only since Windows 11 and Server 2022.
 #pragma warning disable CA5398
     private const SslProtocols Protocols = SslProtocols.Tls12 | SslProtocols.Tls13;
 #pragma warning restore CA5398
@@ -21,10 +23,13 @@ internal sealed class HttpCertificate : IDisposable
 
     private readonly WatchedFiles<SslStreamCertificateContext> _certificate;
 
-    /// <param name="files">The certificate and its key.</param>
-    /// <param name="logger">Gets one line for each change.</param>
-    /// <param name="time">The clock that says when to read them again.</param>
-    /// <exception cref="InvalidDataException">The files cannot be used; the message says why.</exception>
+    /// <summary>Loads the certificate and starts polling its files for changes.</summary>
+    /// <param name="files">The paths of the PEM files with the certificate and its private key.</param>
+    /// <param name="logger">Receives one message each time the files change.</param>
+    /// <param name="time">The clock for the reload timer.</param>
+    /// <exception cref="InvalidDataException">
+    /// The files cannot be read, or do not contain a valid certificate and key.
+    /// </exception>
     public HttpCertificate(HttpCertificateFiles files, ILogger logger, TimeProvider time) =>
         _certificate = new WatchedFiles<SslStreamCertificateContext>(
             [files.Certificate, files.Key],
@@ -33,7 +38,9 @@ internal sealed class HttpCertificate : IDisposable
             logger,
             time);
 
-    /// <summary>Has the connections of an endpoint begin with TLS.</summary>
+    /// <summary>
+    /// Enables HTTPS on a Kestrel endpoint, using the most recently loaded certificate for each new connection.
+    /// </summary>
     public void Use(ListenOptions listen) => listen.UseHttps(new TlsHandshakeCallbackOptions
     {
         OnConnection = _ => new ValueTask<SslServerAuthenticationOptions>(new SslServerAuthenticationOptions
@@ -45,6 +52,6 @@ internal sealed class HttpCertificate : IDisposable
         HandshakeTimeout = HandshakeTimeout,
     });
 
-    /// <summary>Stops reading the files.</summary>
+    /// <summary>Stops polling the certificate files.</summary>
     public void Dispose() => _certificate.Dispose();
 }

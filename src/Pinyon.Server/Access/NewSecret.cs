@@ -3,14 +3,18 @@ using System.Security.Cryptography;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>Makes the cluster's secret in a directory that all members share.</summary>
-/// <remarks>Members start at once. Each writes a draft, and the first draft to get the file's name wins: no member
-/// reads half a secret, or one that is replaced afterwards.</remarks>
+/// <summary>Generates the cluster's shared secret, in a file in a directory that all members can access.</summary>
+/// <remarks>
+/// Several members can start at the same time. Each writes its secret to a temporary file, and then tries to give that
+/// file the final name atomically; the first one wins. No member can therefore read a partly written secret, or a
+/// secret that is replaced later.
+/// </remarks>
 internal static partial class NewSecret
 {
     private const int Digits = 64;
 
-    /// <summary>Writes a secret unless the file exists. Returns why that failed, or null.</summary>
+    /// <summary>Writes a random secret to <paramref name="path"/>, unless that file already exists.</summary>
+    /// <returns>An error message, or null if the file now exists.</returns>
     public static string? WriteIfMissing(string path)
     {
         if (Path.Exists(path)) return null;
@@ -39,7 +43,8 @@ internal static partial class NewSecret
         file.WriteLine(RandomNumberGenerator.GetHexString(Digits, lowercase: true));
     }
 
-    // On Unix, File.Move looks first and renames then, which may replace the file of another member.
+    // Give the temporary file its final name without overwriting an existing file. On Unix this needs a hard link,
+    // because File.Move checks and renames in two steps and could replace another member's file.
     private static void Publish(string draft, string path)
     {
         if (OperatingSystem.IsWindows()) File.Move(draft, path);

@@ -2,13 +2,18 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>The answer to <c>--new-token NAME:RIGHTS</c>.</summary>
-/// <param name="Line">For the file of tokens.</param>
-/// <param name="Note">The token itself, for people: apart, so that <c>&gt;&gt;tokens</c> does not keep it.</param>
+/// <summary>
+/// The output of the <c>--new-token NAME:PERMISSIONS</c> command, which generates a bearer token for a client.
+/// </summary>
+/// <param name="Line">The line to add to the token file. It contains only the hash of the token.</param>
+/// <param name="Note">
+/// The message that shows the token itself to the user. It is printed to standard error, so that redirecting the output
+/// to the token file does not store the token.
+/// </param>
 internal sealed record NewToken(string Line, string Note)
 {
     private const string Form =
-        "NAME:RIGHTS, such as shop:read,write; the rights are read, write and admin, and no right includes another";
+        "NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and admin, and none implies another";
 
     public static Parsed<NewToken> Make(string wanted)
     {

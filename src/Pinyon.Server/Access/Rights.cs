@@ -1,18 +1,18 @@
 namespace Pinyon.Server.Access;
 
-/// <summary>What a client may do; none of them includes another.</summary>
+/// <summary>The permissions that a bearer token grants to a client. No permission implies another.</summary>
 [Flags]
 internal enum Rights
 {
     None = 0,
 
-    /// <summary>Read entries, which may load them.</summary>
+    /// <summary>Allows reading entries, which can also trigger loads from the origin.</summary>
     Read = 1,
 
-    /// <summary>Write and remove entries.</summary>
+    /// <summary>Allows writing and removing entries.</summary>
     Write = 2,
 
-    /// <summary>See the cluster and change it.</summary>
+    /// <summary>Allows inspecting the cluster and changing it, for example by asking a node to leave.</summary>
     Admin = 4,
 
     All = Read | Write | Admin,

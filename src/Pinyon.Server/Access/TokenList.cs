@@ -3,31 +3,43 @@ using System.Text;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>The tokens of clients, by their hashes: the file itself opens no door.</summary>
+/// <summary>
+/// The parsed contents of a token file: the permissions of each client token. Tokens are stored only as hashes, so
+/// reading the file does not grant access.
+/// </summary>
 internal sealed class TokenList
 {
-    // # shops
-    // shop    read,write  0a1b…   SHA-256 of the token's text, 64 hexadecimal digits
-    // grafana admin       2c3d…   # until May
+    // A token file has one token per line, with its name, permissions and SHA-256 hash (64 hexadecimal digits):
     //
-    // Tokens are 256 random bits, so a fast hash does. A name may occur twice while its token changes.
+    //   # shops
+    //   shop    read,write  0a1b…
+    //   grafana admin       2c3d…   # until May
+    //
+    // Tokens are 256 random bits, so a fast hash is sufficient. A name may occur twice while its token is being
+    // rotated.
 
-    private const string Form = "NAME RIGHTS HASH, as 'pinyon-server --new-token NAME:RIGHTS' prints it";
+    private const string Form = "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
     private const int TokenBytes = 32;
 
-    /// <summary>Every request is compared with all of them.</summary>
+    /// <summary>
+    /// The maximum number of tokens in a file. The number is limited because each request's token is compared with
+    /// every entry.
+    /// </summary>
     private const int MaxTokens = 1_000;
 
-    /// <summary>Longer texts are no tokens, and not worth hashing.</summary>
+    /// <summary>
+    /// The maximum length of a bearer token in characters. A longer token is rejected without being hashed.
+    /// </summary>
     private const int MaxLength = 256;
 
-    private readonly (byte[] Hash, Rights Rights)[] _tokens;
+    private readonly (byte[] Hash, Rights Permissions)[] _tokens;
 
-    private TokenList((byte[] Hash, Rights Rights)[] tokens) => _tokens = tokens;
+    private TokenList((byte[] Hash, Rights Permissions)[] tokens) => _tokens = tokens;
 
     public int Count => _tokens.Length;
 
-    /// <exception cref="InvalidDataException">The content is something else.</exception>
+    /// <summary>Parses the contents of a token file.</summary>
+    /// <exception cref="InvalidDataException">A line is malformed, or the file has too many tokens.</exception>
     public static TokenList Parse(byte[] file)
     {
         string[] lines = Encoding.UTF8.GetString(file).Split('\n');
@@ -44,7 +56,10 @@ internal sealed class TokenList
             : throw new InvalidDataException($"it has {tokens.Count} tokens, more than {MaxTokens}");
     }
 
-    /// <summary>Reads rights with commas between them; null: they are something else.</summary>
+    /// <summary>
+    /// Parses a comma-separated list of permissions, such as <c>read,write</c>. Returns null if the list contains an
+    /// unknown permission.
+    /// </summary>
     public static Rights? ParseRights(string text)
     {
         Rights rights = Rights.None;
@@ -64,18 +79,21 @@ internal sealed class TokenList
         return rights;
     }
 
-    /// <summary>Makes a token.</summary>
-    /// <param name="name">Its name in the file.</param>
-    /// <param name="rights">What it allows, as the file says it.</param>
-    /// <returns>The token, which is nowhere else, and its line for the file.</returns>
+    /// <summary>Generates a random bearer token.</summary>
+    /// <param name="name">The name that identifies the token in the token file.</param>
+    /// <param name="rights">The token's permissions, as a comma-separated list.</param>
+    /// <returns>The token, which is not stored anywhere, and the line with its hash to add to the token file.</returns>
     public static (string Token, string Line) Make(string name, string rights)
     {
         string token = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(TokenBytes));
         return (token, $"{name} {rights} {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)))}");
     }
 
-    /// <summary>What a token allows; null: it is not in the list.</summary>
-    /// <remarks>Takes the same time whichever it is, and if it is none.</remarks>
+    /// <summary>Returns the permissions of a bearer token, or null if the token is unknown.</summary>
+    /// <remarks>
+    /// To prevent timing attacks, the lookup takes the same time regardless of which token matches, or whether any
+    /// does.
+    /// </remarks>
     public Rights? RightsOf(string token)
     {
         if (token.Length > MaxLength) return null;
@@ -89,7 +107,7 @@ internal sealed class TokenList
         return rights is Rights.None ? null : rights;
     }
 
-    private static (byte[] Hash, Rights Rights)? Read(string[] words) =>
+    private static (byte[] Hash, Rights Permissions)? Read(string[] words) =>
         words is [_, { } rights, { Length: 2 * SHA256.HashSizeInBytes } hash]
         && ParseRights(rights) is { } granted
         && hash.All(char.IsAsciiHexDigit)

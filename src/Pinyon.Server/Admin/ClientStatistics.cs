@@ -2,11 +2,19 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary>Resources of a node that its clients hold, outside the budget of its entries.</summary>
-/// <param name="Connections">Open connections.</param>
-/// <param name="ConnectionsEnded">Connections that had been idle longest and were closed for a new one.</param>
-/// <param name="ConnectionsRefused">Connections that were refused because all others were being served.</param>
-/// <param name="BodyBytes">Bytes of request bodies in flight.</param>
+/// <summary>
+/// Statistics about the connections and memory that HTTP clients use on this node. This memory is not part of the
+/// budget for cache entries.
+/// </summary>
+/// <param name="Connections">The number of open client connections.</param>
+/// <param name="ConnectionsEvicted">
+/// The number of idle connections that were closed to admit a new connection at the connection limit.
+/// </param>
+/// <param name="ConnectionsRefused">
+/// The number of new connections that were refused because the limit was reached and every open connection was serving
+/// a request.
+/// </param>
+/// <param name="BodyBytes">The memory used by in-flight request bodies, in bytes.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ClientStatistics(
-    int Connections, long ConnectionsEnded, long ConnectionsRefused, long BodyBytes);
+    int Connections, long ConnectionsEvicted, long ConnectionsRefused, long BodyBytes);

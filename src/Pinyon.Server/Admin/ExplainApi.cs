@@ -3,8 +3,11 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary><c>GET /explainz/{group}/{key}</c>: the owner of a key, and the state of its entry there.</summary>
-/// <param name="keyspaces">The groups of this node by name.</param>
+/// <summary>
+/// Handles <c>GET /explainz/{group}/{key}</c>, which reports the member that owns a key and the state of the key's
+/// entry on that member.
+/// </summary>
+/// <param name="keyspaces">The node's cache groups by name.</param>
 internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces)
 {
     public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path) =>

@@ -1,45 +1,55 @@
 namespace Pinyon.Server.Admin;
 
-/// <summary>The answer to <c>/explainz/{group}/{key}</c>.</summary>
+/// <summary>
+/// The JSON response of <c>/explainz/{group}/{key}</c>, which describes where a key is stored and the state of its
+/// entry.
+/// </summary>
 internal sealed record ExplainReport
 {
     public required int Slot { get; init; }
 
     public required string Owner { get; init; }
 
-    /// <summary>The member that would own the key without its owner, and so on.</summary>
-    public required IReadOnlyList<string> NextOwners { get; init; }
+    /// <summary>
+    /// The names of the members that would serve the key if its owner were unreachable, in order of preference.
+    /// </summary>
+    public required IReadOnlyList<string> FallbackNodes { get; init; }
 
     public required bool Found { get; init; }
 
-    /// <summary>0 = there is no entry.</summary>
+    /// <summary>The version of the key's entry, or 0 if there is no entry.</summary>
     public required ulong Version { get; init; }
 
     public required long? AgeMilliseconds { get; init; }
 
-    /// <summary>The remaining time to live; null = it does not expire.</summary>
+    /// <summary>The entry's remaining time to live in milliseconds, or null if the entry does not expire.</summary>
     public required long? TimeToLiveMilliseconds { get; init; }
 
-    /// <summary>Whether the key is among those that are read most.</summary>
+    /// <summary>Whether the key is a hot key, that is, one of the most frequently read keys on its owner.</summary>
     public required bool Hot { get; init; }
 
-    /// <summary>The members that may answer from a hot copy.</summary>
-    public required IReadOnlyList<string> Holders { get; init; }
+    /// <summary>
+    /// The names of the members that hold a read lease for the key, and may therefore serve it from their near cache.
+    /// </summary>
+    public required IReadOnlyList<string> LeaseHolders { get; init; }
 
-    /// <summary>The members that keep a replica: the first of the next owners.</summary>
+    /// <summary>
+    /// The names of the members that store a replica of the key. They are the first members in
+    /// <see cref="FallbackNodes"/>.
+    /// </summary>
     public required IReadOnlyList<string> Replicas { get; init; }
 
     public static ExplainReport Of(KeyExplanation key) => new()
     {
         Slot = key.Slot,
         Owner = key.Owner.Name,
-        NextOwners = [.. key.NextOwners.Select(member => member.Name)],
+        FallbackNodes = [.. key.NextOwners.Select(member => member.Name)],
         Found = key.IsFound,
         Version = key.Version,
         AgeMilliseconds = (long?)key.Age?.TotalMilliseconds,
         TimeToLiveMilliseconds = (long?)key.TimeToLive?.TotalMilliseconds,
         Hot = key.IsHot,
-        Holders = key.Holders,
+        LeaseHolders = key.Holders,
         Replicas = [.. key.Replicas.Select(member => member.Name)],
     };
 }

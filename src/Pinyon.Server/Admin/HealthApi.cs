@@ -3,10 +3,12 @@ using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary><c>GET /healthz</c>: that the node is ready, and which cluster it sees. Where clients have tokens, only one
-/// with the admin right learns more than the status.</summary>
-/// <param name="report">Describes the node as it is now.</param>
-/// <param name="access">Knows what each request may do.</param>
+/// <summary>
+/// Handles <c>GET /healthz</c>, which reports that the node is ready, along with its name and its view of the cluster.
+/// If tokens are configured, a client without the admin permission receives only the status.
+/// </summary>
+/// <param name="report">Creates a report of the node's current health.</param>
+/// <param name="access">Determines the permissions of each request.</param>
 internal sealed class HealthApi(Func<HealthReport> report, ClientAccess access)
 {
     public Task AnswerAsync(HttpContext context)

@@ -2,12 +2,18 @@ using System.Text.Json.Serialization;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary>The answer to <c>/healthz</c>. What is null is left out.</summary>
-/// <param name="Status">Always <c>ready</c>: a node that listens answers every key, also while slots move.</param>
-/// <param name="Name">This node's name.</param>
-/// <param name="Members">The number of members of the cluster.</param>
-/// <param name="Ring">Fingerprint of the slot table, 16 hexadecimal digits; equal on members that agree.</param>
-/// <param name="Problem">What an operator should look into; null: nothing.</param>
+/// <summary>The JSON response of <c>/healthz</c>. Properties that are null are omitted.</summary>
+/// <param name="Status">
+/// Always <c>ready</c>, because a node that is listening serves every key, even during slot migration.
+/// </param>
+/// <param name="Name">The name of this node.</param>
+/// <param name="Members">The number of members in the cluster.</param>
+/// <param name="Ring">
+/// The ring checksum as 16 hexadecimal digits. Members that agree on the slot assignment report the same checksum.
+/// </param>
+/// <param name="Problem">
+/// A message that describes a degraded state that an operator should investigate, or null if there is none.
+/// </param>
 internal sealed record HealthReport(
     string Status,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Name = null,

@@ -5,13 +5,15 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary><c>POST /leavez</c>: the node hands its entries over and ends, as after <c>kill -TERM</c>.</summary>
+/// <summary>
+/// Handles <c>POST /leavez</c>, which makes the node migrate its entries to other members and exit, as SIGTERM does.
+/// </summary>
 /// <remarks>
-/// Where clients have no tokens, only one on the node's own machine may ask for it, and no web page that such a client
-/// has open.
+/// If no tokens are configured, the request is accepted only from the node's own machine, and only without an
+/// <c>Origin</c> header. That prevents a web page in a local browser from stopping the node.
 /// </remarks>
-/// <param name="access">Knows whether clients have tokens.</param>
-/// <param name="lifetime">The process.</param>
+/// <param name="access">Determines whether clients authenticate with tokens.</param>
+/// <param name="lifetime">The host's lifetime, used to stop the server.</param>
 internal sealed class LeaveApi(ClientAccess access, IHostApplicationLifetime lifetime)
 {
     private const string NotFromHere =
@@ -30,7 +32,7 @@ internal sealed class LeaveApi(ClientAccess access, IHostApplicationLifetime lif
     private async Task LeaveAsync(HttpContext context)
     {
         context.Response.StatusCode = StatusCodes.Status202Accepted;
-        await context.Response.WriteAsync("This node hands its entries over, and ends.\n", context.RequestAborted);
+        await context.Response.WriteAsync("This node will migrate its entries and exit.\n", context.RequestAborted);
         await context.Response.CompleteAsync();
         lifetime.StopApplication();
     }

@@ -2,7 +2,10 @@ using System.Text.Json.Serialization;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary>JSON of the short reports in camelCase; the code is generated at build time.</summary>
+/// <summary>
+/// The source-generated JSON serializer context for the <c>/healthz</c> and <c>/explainz</c> responses. Writes compact
+/// JSON with camelCase names.
+/// </summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(HealthReport))]
 [JsonSerializable(typeof(ExplainReport))]

@@ -2,8 +2,10 @@ using Pinyon.Server.Http.Answers;
 
 namespace Pinyon.Server.Admin;
 
-/// <summary><c>GET /statz</c>: what the node has counted since it started, with a line for each counter.</summary>
-/// <param name="report">Reads the counters.</param>
+/// <summary>
+/// Handles <c>GET /statz</c>, which responds with the node's counters since startup as indented JSON.
+/// </summary>
+/// <param name="report">Creates a snapshot of the counters.</param>
 internal sealed class StatisticsApi(Func<StatisticsReport> report)
 {
     public Task AnswerAsync(HttpContext context) =>

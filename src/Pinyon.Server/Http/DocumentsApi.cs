@@ -7,8 +7,8 @@ using Pinyon.Server.Http.Requests;
 namespace Pinyon.Server.Http;
 
 /// <summary>
-/// The dialect of LRUcache: <c>POST /</c> stores a JSON object under its field <c>key</c> and echoes it,
-/// <c>GET /?key={key}</c> returns it.
+/// The HTTP API that is compatible with LRUcache. <c>POST /</c> stores a JSON object under the value of its <c>key</c>
+/// field and echoes the object. <c>GET /?key={key}</c> returns the stored object.
 /// </summary>
 internal sealed class DocumentsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer)
 {
@@ -35,7 +35,8 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodies bodies, Long
         await _document.SendAsync(context, new CacheEntry { Value = document });
     }
 
-    // Of several fields "key" the last one counts, as for nearly every reader of the document.
+    // Reads the cache key from the document's "key" field. If the field occurs more than once, the last one is used, as
+    // in most JSON parsers.
     private static RequestFault? ReadKey(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out CacheKey key)
     {
         key = default;

@@ -4,16 +4,22 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>Shows the end of a connection's input only when all that came before it has been looked at.</summary>
+/// <summary>
+/// A <see cref="PipeReader"/> wrapper that reports the end of a connection's input only after the consumer has examined
+/// all of the data before it.
+/// </summary>
 /// <remarks>
-/// A pipe reports its end together with its last bytes, and the web server then refuses a body of known length, even if
-/// all of it is there.
+/// A pipe normally reports its completion together with its last bytes. Kestrel then rejects a request body with a
+/// Content-Length as truncated, even if the whole body has arrived.
 /// </remarks>
 internal sealed class EndLastReader(PipeReader input) : PipeReader
 {
     private ReadOnlySequence<byte> _shown;
 
-    /// <summary>The bytes that were looked at to the last one, and left; -1 = not all of them were.</summary>
+    /// <summary>
+    /// The number of bytes that the consumer examined but did not consume in its last read, or -1 if it did not examine
+    /// the whole buffer.
+    /// </summary>
     private long _left;
 
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -33,7 +39,15 @@ internal sealed class EndLastReader(PipeReader input) : PipeReader
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        _left = !examined.Equals(_shown.End) ? -1 : consumed.Equals(examined) ? 0 : _shown.Slice(consumed).Length;
+        if (examined.Equals(_shown.End))
+        {
+            _left = consumed.Equals(examined) ? 0 : _shown.Slice(consumed).Length;
+        }
+        else
+        {
+            _left = -1;
+        }
+
         _shown = default;
         input.AdvanceTo(consumed, examined);
     }

@@ -3,19 +3,25 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>The dialect of GeeCache: raw values, by a query or by the path that its members use between them.</summary>
-/// <param name="apiKeyspace">The group of requests that name none.</param>
-/// <param name="keyspaces">The groups of this node by name.</param>
-/// <param name="longAnswer">Sends long values.</param>
+/// <summary>
+/// The HTTP API that is compatible with GeeCache. It returns raw values, either through the client endpoint <c>/api</c>
+/// or through the path that GeeCache nodes use to call each other.
+/// </summary>
+/// <param name="apiKeyspace">The cache group for requests that do not name a group.</param>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="longAnswer">Streams large values to the client.</param>
 internal sealed class GeecacheApi(
     Keyspace apiKeyspace, IReadOnlyDictionary<string, Keyspace> keyspaces, LongAnswer longAnswer)
 {
     private readonly ValueAnswer _value = new(longAnswer, "application/octet-stream");
 
-    /// <summary><c>GET /api?key={key}</c></summary>
+    /// <summary>Handles <c>GET /api?key={key}</c>, which responds with the key's raw value.</summary>
     public Task GetByQueryAsync(HttpContext context) => _value.GetAsync(context, apiKeyspace);
 
-    /// <summary><c>GET /_geecache/{group}/{key}</c>, both escaped as in a query.</summary>
+    /// <summary>
+    /// Handles <c>GET /_geecache/{group}/{key}</c>, which responds with the key's raw value. The group and key are
+    /// encoded as in a query string, so <c>+</c> means a space.
+    /// </summary>
     public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path) =>
         GroupKeyPath.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } fault
             ? Replies.FaultAsync(context, fault)

@@ -6,18 +6,25 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>Answers clients that close their side of a connection once their request is sent.</summary>
+/// <summary>
+/// Connection middleware that lets the server respond to clients that half-close their TCP connection after sending a
+/// request.
+/// </summary>
 internal static class HalfClosedClients
 {
-    // shutdown(SHUT_WR) and close() look the same from here: nothing more will come. The web server takes both for a
-    // client that is gone, and drops its request. Here, a client is gone when the connection is reset or ended; one
-    // that has called close() resets it when the answer comes. Until then it costs its request, which has a deadline.
+    // To the server, shutdown(SHUT_WR) and close() look the same: no more data will arrive. Kestrel treats both as a
+    // disconnect and aborts the request. This middleware treats a client as disconnected only when the connection is
+    // reset or fully closed. A client that called close() resets the connection when the response arrives. Until then,
+    // its request keeps running, but only up to the request's deadline.
 
     private const int TcpLevel = 6;
     private const int TcpInfo = 11;
-    private const byte CloseWait = 8;   // the state of a connection whose other side has sent its last byte
+    private const byte CloseWait = 8; // TCP_CLOSE_WAIT: the remote side has finished sending
 
-    /// <summary>Keeps requests going while the client can still read their answers.</summary>
+    /// <summary>
+    /// Adds middleware to an endpoint that keeps a request running after its client has half-closed the connection,
+    /// because such a client can still read the response.
+    /// </summary>
     public static void AnswerHalfClosed(this ListenOptions listen) =>
         listen.Use(next => connection => ServeAsync(connection, next));
 
@@ -42,7 +49,7 @@ internal static class HalfClosedClients
         if (socket is null || !OperatingSystem.IsLinux()) return false;
         try
         {
-            Span<byte> info = stackalloc byte[8];   // struct tcp_info begins with the state
+            Span<byte> info = stackalloc byte[8]; // The first byte of struct tcp_info is the connection state.
             return socket.GetRawSocketOption(TcpLevel, TcpInfo, info) > 0 && info[0] == CloseWait;
         }
         catch (Exception exception) when (exception is SocketException or ObjectDisposedException)

@@ -7,25 +7,29 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>Hands each request to the dialect of its path, by the bytes of its target as they were sent, if it has the
-/// right; and turns every exception into an answer.</summary>
+/// <summary>
+/// The entry point for all HTTP requests to the server. Finds the route for the request's raw path, checks the client's
+/// permissions, calls the route's handler, and converts exceptions to error responses.
+/// </summary>
 /// <remarks>
-/// Keys are part of the path, so routing by a normalized path would send some keys to the wrong API:
-/// <c>/x/../healthz</c> is a key, and so is <c>/HealthZ</c>.
+/// Routing uses the path exactly as the client sent it, because keys are part of the path. Routing on a normalized path
+/// would send some keys to the wrong API: <c>/x/../healthz</c> and <c>/HealthZ</c> are both keys.
 /// </remarks>
-/// <param name="logger">Gets the reasons of failures, of which clients learn only the kind.</param>
-/// <param name="access">Knows what each request may do.</param>
-/// <param name="routes">The first that matches answers; the last one matches every path.</param>
+/// <param name="logger">Receives the details of failures. Clients are told only the kind of failure.</param>
+/// <param name="access">Determines the permissions of each request.</param>
+/// <param name="routes">
+/// The routes in matching order. The first match handles the request, and the last route must match every path.
+/// </param>
 internal sealed partial class HttpFrontEnd(
     ILogger logger, ClientAccess access, params HttpRoute[] routes)
 {
     private const string ReadMethods = "GET, HEAD";
 
-    /// <summary>Answers a request; all of them pass this one method.</summary>
+    /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task AnswerAsync(HttpContext context)
     {
-        // The connection is not closed for another one between the last byte of the request and the end of the answer.
-        // RequestBodies calls Serve for a request with a body.
+        // Mark the connection as active until the response is complete, so that it is not evicted for a new connection.
+        // For a request with a body, RequestBodies does this once the whole body has arrived.
         var ticket = context.Features.Get<ConnectionQueue.Ticket>();
         if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) ticket?.Serve();
         try
@@ -34,7 +38,7 @@ internal sealed partial class HttpFrontEnd(
         }
         catch (Exception exception)
         {
-            await AnswerAsync(context, exception);
+            await HandleExceptionAsync(context, exception);
         }
         finally
         {
@@ -59,7 +63,7 @@ internal sealed partial class HttpFrontEnd(
             : route.Handler(context, path[route.Path.Length..]);
     }
 
-    private Task AnswerAsync(HttpContext context, Exception exception)
+    private Task HandleExceptionAsync(HttpContext context, Exception exception)
     {
         if (FaultOf(context, exception) is not { } fault || context.Response.HasStarted)
         {
@@ -73,7 +77,8 @@ internal sealed partial class HttpFrontEnd(
             : Replies.FaultAsync(context, fault);
     }
 
-    /// <returns>Null if there is no client to read an answer.</returns>
+    /// <summary>Logs an exception from a request handler, and maps it to an HTTP status and message.</summary>
+    /// <returns>The error to send, or null if the client has disconnected.</returns>
     private RequestFault? FaultOf(HttpContext context, Exception exception)
     {
         switch (exception)
@@ -94,14 +99,14 @@ internal sealed partial class HttpFrontEnd(
                 return FaultOf(context, failed);
             default:
                 LogFault(logger, context.Request.Method, exception);
-                return new RequestFault(500, "The node failed to answer; its log has the reason.");
+                return new RequestFault(500, "The node failed to process the request. See its log for the reason.");
         }
     }
 
     private RequestFault FaultOf(HttpContext context, CacheException failed)
     {
         LogLevel level = failed.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
-            ? LogLevel.Debug   // the client's own doing
+            ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
             : LogLevel.Warning;
         LogFailed(logger, level, context.Request.Method, failed.Message);
         return new RequestFault(Replies.StatusOf(failed.Failure), Replies.ReasonOf(failed.Failure));
@@ -113,7 +118,7 @@ internal sealed partial class HttpFrontEnd(
     [LoggerMessage(2, LogLevel.Debug, "A {Method} request was refused with {Status}: {Reason}")]
     private static partial void LogRefused(ILogger logger, string method, int status, string reason);
 
-    [LoggerMessage(3, LogLevel.Debug, "A value broke off on its way to a client: {Reason}")]
+    [LoggerMessage(3, LogLevel.Debug, "The transfer of a value to a client was interrupted: {Reason}")]
     private static partial void LogBroken(ILogger logger, string reason);
 
     [LoggerMessage(EventId = 4, Message = "A {Method} request failed: {Reason}")]

@@ -1,6 +1,6 @@
 namespace Pinyon.Server.Http;
 
-/// <summary>Answers the requests for the paths of an <see cref="HttpRoute"/>.</summary>
-/// <param name="context">The request.</param>
-/// <param name="path">The rest of its path after that of the route, still encoded.</param>
+/// <summary>Handles an HTTP request that matched an <see cref="HttpRoute"/>.</summary>
+/// <param name="context">The HTTP request and response.</param>
+/// <param name="path">The part of the request path that follows the route's path, still percent-encoded.</param>
 internal delegate Task HttpHandler(HttpContext context, ReadOnlySpan<char> path);

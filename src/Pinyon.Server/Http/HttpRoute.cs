@@ -2,29 +2,32 @@ using Pinyon.Server.Access;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>A path, or all paths with a prefix, and what answers there.</summary>
-/// <param name="Path">Without the first slash. A prefix if it ends with a slash or is empty, else one path.</param>
-/// <param name="Handler">Answers them.</param>
+/// <summary>Maps an HTTP path, or all paths with a given prefix, to a request handler.</summary>
+/// <param name="Path">
+/// The path without its leading slash. If it is empty or ends with a slash, it matches as a prefix; otherwise it must
+/// match exactly.
+/// </param>
+/// <param name="Handler">The handler for matching requests.</param>
 internal sealed record HttpRoute(string Path, HttpHandler Handler)
 {
-    /// <summary>For a handler that does not read the path.</summary>
+    /// <summary>Creates a route whose handler does not need the remainder of the path.</summary>
     public HttpRoute(string path, RequestDelegate handler)
         : this(path, (context, _) => handler(context))
     {
     }
 
-    /// <summary>Whether methods other than GET and HEAD are refused.</summary>
+    /// <summary>Whether the route accepts only GET and HEAD, and rejects other methods with 405.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>The clients that may use it.</summary>
+    /// <summary>Specifies which permission a client's token needs for this route.</summary>
     public Audience Audience { get; init; }
 
-    /// <summary>Whether a path is one of them.</summary>
+    /// <summary>Returns true if this route handles the given request path, which has no leading slash.</summary>
     public bool Matches(ReadOnlySpan<char> path) =>
         Path.Length == 0 || Path[^1] == '/' ? path.StartsWith(Path) : path.SequenceEqual(Path);
 
-    /// <summary>The right that a request needs.</summary>
-    /// <param name="isRead">Whether its method only reads.</param>
+    /// <summary>Returns the permission that a client needs for a request to this route.</summary>
+    /// <param name="isRead">True if the request's method is GET or HEAD.</param>
     public Rights Needs(bool isRead) => Audience switch
     {
         Audience.Everybody => Rights.None,

@@ -3,16 +3,18 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>The dialect of the Python cache: values as text.</summary>
-/// <param name="keyspaces">The groups of this node by name.</param>
-/// <param name="longAnswer">Sends long values.</param>
+/// <summary>
+/// The HTTP API that is compatible with the Python cache. It is read-only, and returns values as plain text.
+/// </summary>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="longAnswer">Streams large values to the client.</param>
 internal sealed class PythonCacheApi(IReadOnlyDictionary<string, Keyspace> keyspaces, LongAnswer longAnswer)
 {
     private static readonly RequestFault NoGroup = RequestFault.Missing("group isn't exist");
 
     private readonly ValueAnswer _value = new(longAnswer, "text/plain; charset=utf-8");
 
-    /// <summary><c>GET /cache/{group}/{key}</c></summary>
+    /// <summary>Handles <c>GET /cache/{group}/{key}</c>, which responds with the key's value as plain text.</summary>
     public Task GetAsync(HttpContext context, ReadOnlySpan<char> path) =>
         GroupKeyPath.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) switch
         {

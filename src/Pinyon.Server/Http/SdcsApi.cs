@@ -5,8 +5,9 @@ using Pinyon.Server.Http.Requests;
 namespace Pinyon.Server.Http;
 
 /// <summary>
-/// The dialect of SDCS: <c>POST /</c> stores the fields of a JSON object, <c>GET /{key}</c> returns one of them,
-/// <c>DELETE /{key}</c> returns how many it removed.
+/// The HTTP API that is compatible with SDCS. <c>POST /</c> stores each field of a JSON object as an entry. <c>GET
+/// /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and returns the
+/// number of entries removed.
 /// </summary>
 internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer)
 {

@@ -6,12 +6,15 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http;
 
-/// <summary>The dialect of springcache. Fields come from the form or the query, with any method.</summary>
+/// <summary>
+/// The HTTP API that is compatible with springcache. Its endpoints accept any HTTP method, and read their parameters
+/// from the form body or the query string.
+/// </summary>
 internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, RequestBodies bodies, LongAnswer longAnswer)
 {
     private const int MostMinutes = 3 * 24 * 60;
 
-    // Clients may compare these texts, so they keep the original's language and spelling.
+    // These error messages keep springcache's original language and spelling, because its clients may compare them.
     private const string BadExpire = "请正确设置超时时间\"expire\"，单位：分钟";
     private const string ExpireOutOfRange = "过期时间设置有误，单位是分钟，最长过期时间不超过4320分钟（3天）";
     private const string BadHot = "Invaild Param \"hot\" ";
@@ -19,10 +22,15 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
 
     private readonly ValueAnswer _value = new(longAnswer, "application/octet-stream", [.. "value="u8], [.. "\n"u8]);
 
-    /// <summary><c>/api/get?key={key}</c></summary>
+    /// <summary>
+    /// Handles <c>/api/get?key={key}</c>, which responds with <c>value=</c> followed by the key's value.
+    /// </summary>
     public Task GetAsync(HttpContext context) => _value.GetAsync(context, keyspace);
 
-    /// <summary><c>/api/set</c> with the fields key, value, expire (minutes) and hot.</summary>
+    /// <summary>
+    /// Handles <c>/api/set</c>, which stores a value. The parameters are <c>key</c>, <c>value</c>, <c>expire</c> (the
+    /// time to live in minutes) and <c>hot</c>.
+    /// </summary>
     public async Task SetAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
@@ -32,13 +40,17 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
             return;
         }
 
-        // An entry that has expired already still replaces the one before it.
+        // With a time to live of zero, the new value expires immediately but must still replace the old one, so delete
+        // the key.
         if (value.TimeToLive == TimeSpan.Zero) await keyspace.DeleteAsync(key, context.RequestAborted);
         else await keyspace.SetAsync(key, value, context.RequestAborted);
         await Replies.LineAsync(context, "done");
     }
 
-    /// <summary><c>/setpeer</c> with the field peer: probes a member now, instead of within a second.</summary>
+    /// <summary>
+    /// Handles <c>/setpeer</c>, which pings the member named by the <c>peer</c> parameter immediately instead of
+    /// waiting up to a second for the next probe.
+    /// </summary>
     public async Task SetPeerAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
@@ -54,12 +66,14 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
 
     private static RequestFault? ReadSet(HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
     {
-        (key, value) = (default, default);
+        key = default;
+        value = default;
         RequestFault? fault = Form.Read(
             request, body.Bytes, ["key", "value", "expire", "hot"], out ReadOnlyMemory<byte>[] fields);
         if (fault is not null) return fault;
 
-        ReadOnlySpan<byte> expire = fields[2].Span, hot = fields[3].Span;
+        ReadOnlySpan<byte> expire = fields[2].Span;
+        ReadOnlySpan<byte> hot = fields[3].Span;
         bool isNumber = long.TryParse(expire, NumberStyles.AllowLeadingSign, provider: null, out long minutes);
         if (!isNumber || expire.Contains((byte)0)) return RequestFault.Bad(BadExpire);
         if (minutes is < 0 or > MostMinutes) return RequestFault.Bad(ExpireOutOfRange);

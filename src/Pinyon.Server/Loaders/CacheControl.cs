@@ -2,17 +2,23 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.Server.Loaders;
 
-/// <summary>The directives of a Cache-Control header, read one by one: a broken one does not hide the others.</summary>
+/// <summary>
+/// The parsed directives of an HTTP Cache-Control header. Each directive is parsed separately, so a malformed directive
+/// does not hide the valid ones.
+/// </summary>
 internal sealed partial class CacheControl
 {
     private readonly ILookup<string, string> _directives;
 
     private CacheControl(ILookup<string, string> directives) => _directives = directives;
 
-    /// <summary>The different arguments of a directive, without quotes; an empty one if it has none.</summary>
+    /// <summary>
+    /// Gets the distinct arguments of all directives with the given name, without quotes. A directive without an
+    /// argument yields an empty string.
+    /// </summary>
     public IReadOnlyList<string> this[string name] => [.. _directives[name].Distinct(StringComparer.Ordinal)];
 
-    /// <summary>Reads all lines of the header.</summary>
+    /// <summary>Parses all values of a Cache-Control header, which can occur more than once in a response.</summary>
     public static CacheControl Of(IEnumerable<string> lines) => new(lines
         .SelectMany(line => Directive().Matches(line))
         .ToLookup(
@@ -20,10 +26,11 @@ internal sealed partial class CacheControl
             match => match.Groups["value"].Value.Trim().Trim('"'),
             StringComparer.OrdinalIgnoreCase));
 
-    /// <summary>Whether a directive is there, with or without an argument.</summary>
+    /// <summary>Returns true if the header contains the named directive, with or without an argument.</summary>
     public bool Has(string name) => _directives.Contains(name);
 
-    // name, name=value or name="a, b". A quote without its end is a character like any other.
+    // Matches one directive: name, name=value or name="a, b". An unterminated quote is treated as an ordinary
+    // character.
     [GeneratedRegex(
         """(?<name>[^,=]+)(=(?<value>\s*"([^"\\]|\\.)*"[^,]*|[^,]*))?(,|$)""", RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Directive();

@@ -1,7 +1,8 @@
 namespace Pinyon.Server.Loaders;
 
 /// <summary>
-/// The group of <c>--demo</c>: three pupils and their scores, as in the tutorials of the GeeCache family.
+/// The loader for the sample group that <c>--demo</c> adds. It returns the scores of three students, as in the
+/// tutorials of GeeCache and its derivatives.
 /// </summary>
 internal static class DemoScores
 {

@@ -5,18 +5,20 @@ using Microsoft.Win32.SafeHandles;
 namespace Pinyon.Server.Loaders;
 
 /// <summary>
-/// Loads the regular files of a directory: a key is the path of a file relative to it, with <c>/</c> between its parts.
+/// Loads values from the regular files in a directory. A key is the file's path relative to that directory, with
+/// <c>/</c> as the separator.
 /// </summary>
-/// <param name="directory">The directory of the files; nothing outside it is ever read.</param>
-/// <param name="maxBytes">The size of the largest file to load.</param>
+/// <param name="directory">The root directory. Files outside of it are never read.</param>
+/// <param name="maxBytes">The maximum size of a file in bytes. Loading a larger file fails.</param>
 internal sealed class FileLoader(string directory, long maxBytes)
 {
     private const int PieceBytes = 1 << 20;
 
     private readonly string _directory = Path.GetFullPath(directory);
 
-    // Reading blocks, on purpose: on Linux, asynchronous reads of files block threads of the pool instead. This thread
-    // is the group's own, and the load keeps its place as long as a slow disk takes.
+    // The read is deliberately synchronous. On Linux, asynchronous file reads just block thread pool threads instead.
+    // This method runs on one of the group's dedicated load threads, and keeps its permit for as long as a slow disk
+    // takes.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
         ValueTask.FromResult(TryFind(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
 
@@ -36,15 +38,18 @@ internal sealed class FileLoader(string directory, long maxBytes)
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            // Not the message of the exception: it names the path, which must not leave this machine.
+            // Report only the exception's type. Its message contains the local file path, which must not be revealed to
+            // other machines.
             return LoadResult.Failed($"The file cannot be read: {exception.GetType().Name}.");
         }
     }
 
-    private static SafeFileHandle Open(string path) =>
-        OperatingSystem.IsLinux() ? LinuxFile.OpenRegular(path)
-        : File.Exists(path) ? File.OpenHandle(path, share: FileShare.Read | FileShare.Delete)
-        : throw new FileNotFoundException();
+    private static SafeFileHandle Open(string path)
+    {
+        if (OperatingSystem.IsLinux()) return LinuxFile.OpenRegular(path);
+        if (!File.Exists(path)) throw new FileNotFoundException();
+        return File.OpenHandle(path, share: FileShare.Read | FileShare.Delete);
+    }
 
     private static byte[] Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
     {
@@ -59,7 +64,10 @@ internal sealed class FileLoader(string directory, long maxBytes)
         return bytes;
     }
 
-    /// <summary>The path of a key's file; false if it is none, or leads out of the directory.</summary>
+    /// <summary>
+    /// Maps a key to a file path under the root directory. Returns false if the key is not a valid relative path, or
+    /// could lead outside the directory through <c>..</c> or a symbolic link.
+    /// </summary>
     private bool TryFind(CacheKey key, out string path)
     {
         path = _directory;
@@ -84,6 +92,6 @@ internal sealed class FileLoader(string directory, long maxBytes)
     private static bool IsName(string part) =>
         part is not ("" or "." or "..") && part.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
 
-    // A link may lead out of the directory, so none is followed.
+    // Symbolic links are never followed, because they could point outside the root directory.
     private static bool IsLink(string path) => new FileInfo(path).LinkTarget is not null;
 }

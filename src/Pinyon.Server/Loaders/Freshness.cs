@@ -3,20 +3,27 @@ using System.Net.Http.Headers;
 
 namespace Pinyon.Server.Loaders;
 
-/// <summary>How long a shared cache that does not revalidate may keep the answer of an origin.</summary>
+/// <summary>
+/// Computes how long an origin's HTTP response may be cached, following the rules of RFC 9111 for a shared cache that
+/// does not revalidate.
+/// </summary>
 internal static class Freshness
 {
-    // The first line that applies (RFC 9111; section):
+    // The first rule that applies determines the freshness lifetime (with the sections of RFC 9111):
     //
-    //   no-store, no-cache, private, Vary: *     not kept, whatever else is said     5.2.2, 4.1
-    //   s-maxage, else max-age                   so many seconds                     4.2.1
-    //   Expires                                  until then, counted from Date       5.3
-    //   nothing                                  as the group's options say          4.2.2
+    //   no-store, no-cache, private, Vary: *     not cached, regardless of other headers     5.2.2, 4.1
+    //   s-maxage, otherwise max-age              that many seconds                           4.2.1
+    //   Expires                                  the time from Date until Expires            5.3
+    //   none of these                            the group's time to live                    4.2.2
     //
-    // less the age with which it arrives (4.2.3). What is said but cannot be read, or twice and not the same, means
-    // that the answer is stale already: 4.2.1 lets a cache choose, and the other choice keeps what must not be kept.
+    // The age that the response already has on arrival is subtracted (4.2.3). If a value is malformed, or is given
+    // twice with different values, the response is treated as stale. Section 4.2.1 allows either choice, and the other
+    // one could cache a response that must not be cached.
 
-    /// <summary>Larger numbers mean this one (1.2.2): 68 years.</summary>
+    /// <summary>
+    /// The maximum freshness lifetime in seconds, about 68 years. Larger values in a header are capped at this one (RFC
+    /// 9111, section 1.2.2).
+    /// </summary>
     private const long MostSeconds = int.MaxValue;
 
     private static readonly string[] Forbidding = ["no-store", "no-cache", "private"];
@@ -24,10 +31,14 @@ internal static class Freshness
     private static readonly string[] DateForms =
         ["r", "dddd, dd-MMM-yy HH:mm:ss 'GMT'", "ddd MMM d HH:mm:ss yyyy"];
 
-    /// <summary>The time that is left; null: the answer does not say. Zero: it must not be kept.</summary>
-    /// <param name="response">The answer.</param>
-    /// <param name="received">When it came.</param>
-    /// <param name="delay">How long it took.</param>
+    /// <summary>Returns how much longer an HTTP response may be cached.</summary>
+    /// <param name="response">The origin's response.</param>
+    /// <param name="received">The time at which the response arrived.</param>
+    /// <param name="delay">The time between sending the request and receiving the response.</param>
+    /// <returns>
+    /// The remaining freshness lifetime; zero if the response must not be cached; or null if its headers specify no
+    /// lifetime.
+    /// </returns>
     public static TimeSpan? LeftOf(HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
     {
         var control = CacheControl.Of(TextsOf(response.Headers, "Cache-Control"));
@@ -35,10 +46,7 @@ internal static class Freshness
         if (varies || Forbidding.Any(control.Has)) return TimeSpan.Zero;
 
         DateTimeOffset date = TextsOf(response.Headers, "Date") is [{ } text] ? DateOf(text) ?? received : received;
-        TimeSpan? life = control.Has("s-maxage") ? SecondsOf(control["s-maxage"])
-            : control.Has("max-age") ? SecondsOf(control["max-age"])
-            : TextsOf(response.Content.Headers, "Expires") is { Length: > 0 } expires ? LifeUntil(expires, date)
-            : null;
+        TimeSpan? life = GetLifetime(response, control, date);
         if (life is null) return null;
 
         TimeSpan apparent = received - date;
@@ -47,7 +55,16 @@ internal static class Freshness
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
-    // As they came: the typed headers drop a line of directives if one of them cannot be read.
+    private static TimeSpan? GetLifetime(HttpResponseMessage response, CacheControl control, DateTimeOffset date)
+    {
+        if (control.Has("s-maxage")) return SecondsOf(control["s-maxage"]);
+        if (control.Has("max-age")) return SecondsOf(control["max-age"]);
+        string[] expires = TextsOf(response.Content.Headers, "Expires");
+        return expires.Length > 0 ? LifeUntil(expires, date) : null;
+    }
+
+    // Returns the raw, unvalidated values of a header. The typed header properties would drop a whole line of
+    // directives if one of them is malformed.
     private static string[] TextsOf(HttpHeaders headers, string name) =>
         headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? [.. values] : [];
 
@@ -59,7 +76,8 @@ internal static class Freshness
     private static TimeSpan LifeUntil(string[] expires, DateTimeOffset date) =>
         expires is [{ } text] && DateOf(text) is { } end ? end - date : TimeSpan.Zero;
 
-    // Of several ages the first counts, and one that cannot be read does not (5.1).
+    // Parses the Age header. Only its first value is used, and a malformed value counts as zero (RFC 9111, section
+    // 5.1).
     private static TimeSpan AgeOf(string[] texts) =>
         texts.Length == 0 ? TimeSpan.Zero : SecondsOf([texts[0].Split(',')[0].Trim()]);
 

@@ -3,20 +3,25 @@ using System.Net.Sockets;
 
 namespace Pinyon.Server.Loaders;
 
-/// <summary>Loads values from an origin over HTTP, with the lifetime that its Cache-Control gives.</summary>
+/// <summary>
+/// Loads values from an HTTP origin, and takes each value's time to live from the response's caching headers.
+/// </summary>
 internal sealed class HttpLoader : IDisposable
 {
-    // Answer of the origin     result
+    // The origin's status code determines the result of a load:
     //
-    //   200                    the value, kept as long as Freshness says
-    //   404, 410               not found, remembered as long as Freshness says
-    //   anything else          the load fails; the message has the status
+    //   200             the body is the value, cached for the response's freshness lifetime
+    //   404, 410        not found, cached for the response's freshness lifetime
+    //   anything else   the load fails, and the error message contains the status
     //
-    // Every request has the same headers, so answers that vary by them do not vary here.
+    // Every request has the same headers, so a response that varies by request header can still be cached.
     private const int MaxRedirections = 5;
     private const int MaxHeaderKilobytes = 32;
 
-    /// <summary>What an origin announces is not allocated before it comes, but for this much.</summary>
+    /// <summary>
+    /// The maximum initial size of the response buffer, in bytes. A larger Content-Length is not trusted; the buffer
+    /// grows only as data arrives.
+    /// </summary>
     private const int FirstBytes = 1 << 20;
 
     private static readonly TimeSpan ConnectionLife = TimeSpan.FromMinutes(2);
@@ -27,10 +32,11 @@ internal sealed class HttpLoader : IDisposable
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
 
-    /// <param name="origin">The address of values.</param>
-    /// <param name="maxBytes">The longest body to load, counted after decompression.</param>
-    /// <param name="maxConnections">Maximum of connections to one host.</param>
-    /// <param name="time">The clock by which answers age.</param>
+    /// <summary>Creates a loader with its own pool of HTTP connections.</summary>
+    /// <param name="origin">The URL template that maps a key to the URL of its value.</param>
+    /// <param name="maxBytes">The maximum size of a response body in bytes, after decompression.</param>
+    /// <param name="maxConnections">The maximum number of concurrent connections to one host.</param>
+    /// <param name="time">The clock that is used to compute the age of responses.</param>
     public HttpLoader(OriginTemplate origin, long maxBytes, int maxConnections, TimeProvider time)
     {
         _time = time;
@@ -43,10 +49,12 @@ internal sealed class HttpLoader : IDisposable
             MaxAutomaticRedirections = MaxRedirections,
             MaxConnectionsPerServer = maxConnections,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
-            PooledConnectionLifetime = ConnectionLife,   // so that a changed address of the origin is noticed
+            // Reconnect periodically, so that DNS changes of the origin take effect.
+            PooledConnectionLifetime = ConnectionLife,
             UseCookies = false,
         };
-        _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };   // the flight has its own time limit
+        // The group's load timeout applies instead of the client's timeout.
+        _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         _client.DefaultRequestHeaders.UserAgent.ParseAdd("pinyon");
     }
 
@@ -70,7 +78,7 @@ internal sealed class HttpLoader : IDisposable
             {
                 HttpStatusCode.OK => Kept(await TakeAsync(response, cancellationToken), left),
                 HttpStatusCode.NotFound or HttpStatusCode.Gone => Kept(LoadResult.NotFound, left),
-                _ => LoadResult.Failed($"The origin answered {(int)response.StatusCode} {response.ReasonPhrase}."),
+                _ => LoadResult.Failed($"The origin responded with {(int)response.StatusCode} {response.ReasonPhrase}."),
             };
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
@@ -84,7 +92,7 @@ internal sealed class HttpLoader : IDisposable
         }
         catch (IOException exception)
         {
-            return LoadResult.Failed($"The origin's answer ended early: {exception.Message}");
+            return LoadResult.Failed($"The origin's response ended early: {exception.Message}");
         }
     }
 
@@ -111,7 +119,7 @@ internal sealed class HttpLoader : IDisposable
         return LoadResult.Found(bytes.GetBuffer().AsMemory(0, (int)bytes.Length));
     }
 
-    private LoadResult TooLarge() => LoadResult.Failed($"The origin's answer has more than {_maxBytes} bytes.");
+    private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
 
     private static LoadResult Kept(LoadResult result, TimeSpan? left) =>
         left == TimeSpan.Zero ? result with { Keep = false } : result with { TimeToLive = left };

@@ -4,15 +4,17 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Pinyon.Server.Loaders;
 
-/// <summary>Opens files on Linux without waiting, and tells files from pipes, devices and sockets.</summary>
+/// <summary>
+/// Opens files on Linux without blocking, and distinguishes regular files from pipes, devices and sockets.
+/// </summary>
 /// <remarks>
-/// Opening a pipe waits for its writer, opening some devices changes them, and reading others never ends. .NET has no
-/// call that says what a name stands for before it is opened.
+/// Opening a named pipe blocks until it has a writer, opening some devices has side effects, and reading from others
+/// never ends. .NET has no API that returns a file's type before the file is opened, so this class calls libc directly.
 /// </remarks>
 internal static partial class LinuxFile
 {
-    // fcntl.h, errno.h and linux/stat.h, the same for x64 and arm64.
-    private const int ReadWithoutWaiting = 0x800 | 0x100 | 0x80000;   // O_NONBLOCK, O_NOCTTY, O_CLOEXEC
+    // Constants from fcntl.h, errno.h and linux/stat.h. Their values are the same on x64 and arm64.
+    private const int ReadWithoutWaiting = 0x800 | 0x100 | 0x80000; // O_NONBLOCK | O_NOCTTY | O_CLOEXEC
     private const int WorkingDirectory = -100;
     private const int LinkItself = 0x100;
     private const int HandleItself = 0x1000;
@@ -24,9 +26,9 @@ internal static partial class LinuxFile
     private const int NoSuchDirectory = 20;
     private const int NameTooLong = 36;
 
-    /// <summary>Opens whatever the name stands for, links followed.</summary>
-    /// <exception cref="FileNotFoundException">There is nothing of that name.</exception>
-    /// <exception cref="IOException">It cannot be opened.</exception>
+    /// <summary>Opens a file of any type for reading without blocking, following symbolic links.</summary>
+    /// <exception cref="FileNotFoundException">The path does not exist.</exception>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle Open(string path)
     {
         SafeFileHandle handle = OpenNative(path, ReadWithoutWaiting);
@@ -36,24 +38,31 @@ internal static partial class LinuxFile
         throw FaultOf(error);
     }
 
-    /// <summary>Opens a regular file, and nothing else: what it is, is known before it is opened.</summary>
-    /// <exception cref="FileNotFoundException">There is no regular file of that name; a link is none.</exception>
-    /// <exception cref="IOException">It cannot be opened.</exception>
+    /// <summary>
+    /// Opens a regular file for reading. Checks the file's type before opening it, so that pipes and devices are never
+    /// opened.
+    /// </summary>
+    /// <exception cref="FileNotFoundException">
+    /// The path does not exist or is not a regular file. A symbolic link does not count as a regular file.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle OpenRegular(string path)
     {
         FileId? expected = IdOf(WorkingDirectory, path, LinkItself) ?? throw new FileNotFoundException();
         SafeFileHandle handle = Open(path);
 
-        // The name may have been given to something else since.
+        // Verify that the opened file is the one that was checked, because the path could have been replaced in
+        // between.
         if (IdOf((int)handle.DangerousGetHandle(), "", HandleItself) == expected) return handle;
         handle.Dispose();
         throw new FileNotFoundException();
     }
 
-    /// <summary>Which regular file it is; null: it is none.</summary>
+    /// <summary>Returns the inode and device number of a file, or null if it is not a regular file.</summary>
     private static FileId? IdOf(int directory, string path, int flags)
     {
-        // struct statx: mode at 28, inode at 32, device at 136 and 140
+        // The buffer receives a struct statx, which has the mode at offset 28, the inode at 32, and the device numbers
+        // at 136 and 140.
         Span<byte> fields = stackalloc byte[256];
         if (StatNative(directory, path, flags, BasicFields, fields) != 0)
         {
@@ -69,7 +78,7 @@ internal static partial class LinuxFile
     private static IOException FaultOf(int error) => error switch
     {
         NoSuchFile or NoSuchDirectory => new FileNotFoundException(),
-        NoSuchDeviceOrAddress => new IOException("it is no file, but a socket or a device"),
+        NoSuchDeviceOrAddress => new IOException("it is a socket or a device, not a file"),
         _ => new IOException(new Win32Exception(error).Message),
     };
 

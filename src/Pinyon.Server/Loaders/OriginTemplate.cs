@@ -2,7 +2,10 @@ using System.Text;
 
 namespace Pinyon.Server.Loaders;
 
-/// <summary>The address of a key at its origin: a URL with <c>{key}</c> in its path or query.</summary>
+/// <summary>
+/// A URL template that maps a cache key to the URL of its value at an HTTP origin. The template contains <c>{key}</c>
+/// once, in its path or query.
+/// </summary>
 internal sealed class OriginTemplate
 {
     public const string Form = "a URL such as https://origin.example/users/{key}, with {key} once after the host";
@@ -12,7 +15,7 @@ internal sealed class OriginTemplate
     private readonly string _before;
     private readonly string _after;
 
-    // What stands beside the key in its segment of the path; null before it: the key stands in the query.
+    // The text before and after {key} within the same path segment. The prefix is null if {key} is in the query string.
     private readonly string? _segmentBefore;
     private readonly string _segmentAfter;
 
@@ -34,15 +37,21 @@ internal sealed class OriginTemplate
             return null;
         }
 
-        // A slash must follow the host: otherwise the key could choose the host or a part of it.
+        // Require a slash between the host and {key}. Otherwise a key could change the host that is contacted.
         bool isHttp = before.Scheme == Uri.UriSchemeHttp || before.Scheme == Uri.UriSchemeHttps;
         bool isBehindHost = halves[0].IndexOf('/', before.Scheme.Length + Uri.SchemeDelimiter.Length) > 0;
         bool isGood = isHttp && isBehindHost && before.UserInfo.Length == 0 && before.Fragment.Length == 0;
         return isGood ? new OriginTemplate(halves[0], halves[1]) : null;
     }
 
-    /// <summary>Returns the address of a key. Every byte but letters, digits and -._~ is escaped.</summary>
-    /// <returns>Null for a key that makes its segment of the path <c>.</c> or <c>..</c>: another place.</returns>
+    /// <summary>
+    /// Returns the origin URL for a key. Every byte of the key except ASCII letters, digits and <c>-._~</c> is
+    /// percent-encoded.
+    /// </summary>
+    /// <returns>
+    /// The URL, or null if the key would turn its path segment into <c>.</c> or <c>..</c> and so address a different
+    /// resource.
+    /// </returns>
     public Uri? AddressOf(CacheKey key)
     {
         ReadOnlySpan<byte> bytes = key.Bytes.Span;

@@ -1,8 +1,10 @@
 namespace Pinyon.Server.Logging;
 
-/// <summary>Keeps the web server and its host from logging why a start failed, stack trace and all: the process prints
-/// one sentence.</summary>
-/// <param name="lowest">What is logged once the node has started.</param>
+/// <summary>
+/// Suppresses the log output of Kestrel and the generic host until the server has started. They would log a startup
+/// failure with its stack trace, whereas the server prints a one-line error message.
+/// </summary>
+/// <param name="lowest">The configured minimum log level, which applies once the server has started.</param>
 internal sealed class StartLog(LogLevel lowest)
 {
     private static readonly string[] Categories =
@@ -18,6 +20,8 @@ internal sealed class StartLog(LogLevel lowest)
         }
     }
 
-    /// <summary>The node has started.</summary>
+    /// <summary>
+    /// Stops suppressing warnings and errors from Kestrel and the host. Called when the server has started.
+    /// </summary>
     public void End() => _isOver = true;
 }

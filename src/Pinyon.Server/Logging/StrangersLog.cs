@@ -1,19 +1,24 @@
 namespace Pinyon.Server.Logging;
 
-/// <summary>Limits what anyone who can connect can write to the log: a line a minute for each kind, with a count.
+/// <summary>
+/// Rate-limits the warnings and errors that anyone who can connect to the node can trigger. Logs the first occurrence
+/// of each event ID, and then at most one summary per minute with the number of suppressed messages.
 /// </summary>
-/// <param name="inner">Writes the lines.</param>
-/// <param name="time">The clock.</param>
+/// <param name="inner">The logger provider that writes the messages.</param>
+/// <param name="time">The clock for the one-minute intervals.</param>
 internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider time) : ILoggerProvider
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
-    /// <summary>The categories begin with these. What the node says of its members is limited where it is counted.
+    /// <summary>
+    /// The prefixes of the log categories that are rate-limited. The node's messages about cluster members are not
+    /// included, because the node limits those itself.
     /// </summary>
     private static readonly string[] Categories =
         ["Microsoft.AspNetCore", "Grpc", "Pinyon.Peering", "Pinyon.Server.Http"];
 
-    private readonly List<LimitedLogger> _loggers = [];   // CreateLogger is called by one thread at a time
+    // No lock is needed: the logger factory never calls CreateLogger concurrently.
+    private readonly List<LimitedLogger> _loggers = [];
 
     public ILogger CreateLogger(string categoryName)
     {
@@ -30,7 +35,7 @@ internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider t
         inner.Dispose();
     }
 
-    [LoggerMessage(EventId = 1, Message = "{Count} more of these within a minute, the last one: {Last}")]
+    [LoggerMessage(EventId = 1, Message = "Suppressed {Count} similar messages in the last minute. The last one: {Last}")]
     private static partial void LogMore(ILogger logger, LogLevel level, long count, string last);
 
     private sealed class LimitedLogger(ILogger inner, TimeProvider time) : ILogger, IDisposable
@@ -63,7 +68,9 @@ internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider t
             foreach (EventId id in ids)
             {
                 EndMinute(id);
-                EndMinute(id);   // without another line, the second one forgets it
+                // The first call logs the summary. The second finds no suppressed messages, and disposes the event's
+                // timer.
+                EndMinute(id);
             }
         }
 
@@ -105,7 +112,10 @@ internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider t
         }
     }
 
-    /// <summary>An event that was logged less than a minute ago, and what came since.</summary>
+    /// <summary>
+    /// The rate-limiting state of one recently logged event ID: the number of messages suppressed in the current
+    /// interval, and the last of them.
+    /// </summary>
     private sealed class Kind(LogLevel level, ITimer timer)
     {
         public LogLevel Level => level;

@@ -3,9 +3,11 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace Pinyon.Server.Logging;
 
-/// <summary>Writes the log for a person at a terminal: a line has the time, the level unless it is "info", and the
-/// message. Where it comes from is said only of what is not Pinyon's own; the format json has it all.</summary>
-/// <param name="time">The clock.</param>
+/// <summary>
+/// Formats each log message as one human-readable line with the time, the level (omitted for Information) and the text.
+/// The category is shown only for messages from outside Pinyon; the JSON log format includes all fields.
+/// </summary>
+/// <param name="time">The clock for the timestamps.</param>
 internal sealed class TextLog(TimeProvider time) : ConsoleFormatter(FormatName)
 {
     public const string FormatName = "pinyon";

@@ -4,20 +4,29 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Membership;
 
-/// <summary>The members that a file lists. The file is read every second; if it cannot be used, nothing changes.
+/// <summary>
+/// A membership provider that reads the member list from a file, and reloads the file every second. If the file is
+/// unreadable or invalid, the current members are retained.
 /// </summary>
 /// <remarks>
-/// Reading the whole file is simpler than detecting changes: notifications are not sent for mounted files, and a
-/// replaced file may keep its time stamp.
-///
-/// A file that is written in place is half a file for a moment, and half a list is a list: the members that it leaves
-/// out would lose their slots. So a content counts only when it has stayed the same for two seconds.
+/// <para>
+/// Polling the whole file is simpler than detecting changes: change notifications are not sent for mounted files, and a
+/// replaced file can keep its timestamp.
+/// </para>
+/// <para>
+/// A file that is rewritten in place is briefly incomplete, and a partial member list is still valid, so the missing
+/// members would lose their slots. New contents therefore take effect only after they have been unchanged for two
+/// seconds.
+/// </para>
 /// </remarks>
 internal sealed partial class FileMembership : IMembership, IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Two intervals, less what a timer may come early: three reads in a row agree.</summary>
+    /// <summary>
+    /// How long the file must be unchanged before its contents take effect. This is two polling intervals minus a
+    /// tolerance for early timers, so three consecutive reads must agree.
+    /// </summary>
     private static readonly TimeSpan Settled = (2 * Interval) - TimeSpan.FromMilliseconds(100);
 
     private readonly string _path;
@@ -30,10 +39,13 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     private long _since;
     private string _faults = "";
 
-    /// <param name="path">The file.</param>
-    /// <param name="members">The members that it listed when it was read last.</param>
-    /// <param name="time">The clock that says when to read it again.</param>
-    /// <param name="logger">Gets one line for each change, and one for each new fault.</param>
+    /// <summary>Creates the provider and starts polling the file.</summary>
+    /// <param name="path">The path of the member file.</param>
+    /// <param name="members">The initial members, as read from the file at startup.</param>
+    /// <param name="time">The clock for the polling timer.</param>
+    /// <param name="logger">
+    /// Receives one message for each change of the member list, and one for each new error.
+    /// </param>
     public FileMembership(string path, ImmutableArray<Member> members, TimeProvider time, ILogger logger)
     {
         _path = path;
@@ -50,12 +62,12 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
         _list.WatchAsync(cancellationToken);
 
-    /// <summary>Stops reading the file.</summary>
+    /// <summary>Stops polling the member file.</summary>
     public void Dispose() => _timer.Dispose();
 
     private void Read()
     {
-        if (!_reading.TryEnter()) return;   // the previous read is still running
+        if (!_reading.TryEnter()) return; // The previous poll is still running.
         try
         {
             Parsed<byte[]> content = SmallFile.Read(_path);
@@ -65,7 +77,7 @@ internal sealed partial class FileMembership : IMembership, IDisposable
         }
         catch (Exception fault)
         {
-            // Nothing above a timer takes an exception: it would end the process.
+            // An unhandled exception in a timer callback would terminate the process.
             Report(fault);
         }
         finally
@@ -74,7 +86,10 @@ internal sealed partial class FileMembership : IMembership, IDisposable
         }
     }
 
-    /// <summary>Whether the file, or what is wrong with it, has been the same for long enough.</summary>
+    /// <summary>
+    /// Returns true if the file's contents, or the error from reading it, have been unchanged for at least
+    /// <see cref="Settled"/>.
+    /// </summary>
     private bool HasSettled(Parsed<byte[]> content)
     {
         if (_content is { } last && IsSame(content, last)) return _time.GetElapsedTime(_since) >= Settled;
@@ -86,13 +101,14 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     private static bool IsSame(Parsed<byte[]> one, Parsed<byte[]> other) =>
         one.Problems.SequenceEqual(other.Problems) && one.Value.AsSpan().SequenceEqual(other.Value);
 
-    /// <returns>Whether the file can be used.</returns>
+    /// <summary>Logs the file's validation errors, unless they are the same as at the previous poll.</summary>
+    /// <returns>True if there are no errors, so that the file can be used.</returns>
     private bool Tell(ImmutableArray<string> problems)
     {
-        string faults = string.Join("; ", problems);
-        if (faults != _faults && faults.Length > 0) LogFault(_logger, MemberSettings.MembersFile.Flag, faults);
-        _faults = faults;
-        return faults.Length == 0;
+        string errors = string.Join("; ", problems);
+        if (errors != _faults && errors.Length > 0) LogFault(_logger, MemberSettings.MembersFile.Flag, errors);
+        _faults = errors;
+        return errors.Length == 0;
     }
 
     private void Report(Exception fault)
@@ -103,7 +119,7 @@ internal sealed partial class FileMembership : IMembership, IDisposable
         }
         catch (Exception)
         {
-            // There is nowhere to report that a logger throws.
+            // The logger itself threw, so there is nowhere to report the error.
         }
     }
 
@@ -118,9 +134,9 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     [LoggerMessage(20, LogLevel.Information, "{Path} lists {Count} members now.")]
     private static partial void LogMembers(ILogger logger, string path, int count);
 
-    [LoggerMessage(21, LogLevel.Warning, "{Flag} {Faults}. The members stay as they are.")]
-    private static partial void LogFault(ILogger logger, string flag, string faults);
+    [LoggerMessage(21, LogLevel.Warning, "{Flag} {Errors}. The member list is unchanged until the file is fixed.")]
+    private static partial void LogFault(ILogger logger, string flag, string errors);
 
-    [LoggerMessage(22, LogLevel.Error, "Reading {Path} failed. It is read again in a second.")]
+    [LoggerMessage(22, LogLevel.Error, "Failed to read the member file {Path}. Retrying in one second.")]
     private static partial void LogFailed(ILogger logger, string path, Exception fault);
 }

@@ -1,6 +1,9 @@
 namespace Pinyon.Server.Shell;
 
-/// <summary>The line that is being typed, and those before it. Keys in, text out: it knows no terminal.</summary>
+/// <summary>
+/// The line editor of the interactive shell. It applies key presses to the current line and maintains the command
+/// history, but performs no terminal I/O.
+/// </summary>
 internal sealed class LineEditor
 {
     private const int MostRemembered = 100;
@@ -8,10 +11,10 @@ internal sealed class LineEditor
     private readonly List<string> _history = [];
     private int _recalled;
 
-    /// <summary>The text to the left of the cursor.</summary>
+    /// <summary>The part of the current line before the cursor.</summary>
     public string Left { get; private set; } = "";
 
-    /// <summary>The text from the cursor on.</summary>
+    /// <summary>The part of the current line from the cursor to the end.</summary>
     public string Right { get; private set; } = "";
 
     private int LastLength => Left is [.., _, var last] && char.IsLowSurrogate(last) ? 2 : Math.Min(1, Left.Length);
@@ -33,13 +36,15 @@ internal sealed class LineEditor
         _ => (char.IsControl(key.KeyChar) ? Left : Left + key.KeyChar, Right),
     };
 
-    /// <summary>Returns the line, and begins an empty one.</summary>
+    /// <summary>Returns the current line, adds it to the history, and starts a new empty line.</summary>
     public string Enter()
     {
         string line = Left + Right;
         if (line.Length > 0 && line != _history.LastOrDefault()) _history.Add(line);
         if (_history.Count > MostRemembered) _history.RemoveAt(0);
-        (Left, Right, _recalled) = ("", "", _history.Count);
+        Left = "";
+        Right = "";
+        _recalled = _history.Count;
         return line;
     }
 }

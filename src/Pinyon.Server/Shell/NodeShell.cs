@@ -1,12 +1,16 @@
 namespace Pinyon.Server.Shell;
 
-/// <summary>The shell of <c>--interactive</c>: runs the lines of the terminal, and then stops the node.</summary>
+/// <summary>
+/// The interactive shell that <c>--interactive</c> starts. It executes commands from the terminal, and stops the server
+/// when the user quits or the input ends.
+/// </summary>
 internal sealed class NodeShell(
     Terminal terminal, ShellCommands commands, IHostApplicationLifetime lifetime, TimeProvider time) : ICompanion
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
-    // A write blocks while the output is not read, which must not keep the node from stopping.
+    // Run on another thread and stop waiting on cancellation. A terminal write blocks while nobody reads the output,
+    // and that must not prevent the server from stopping.
     public Task RunAsync(CancellationToken cancellationToken) => Task
         .WhenAll(Task.Run(() => ReadAsync(cancellationToken), cancellationToken), BeatAsync(cancellationToken))
         .WaitAsync(cancellationToken);
@@ -15,7 +19,7 @@ internal sealed class NodeShell(
     {
         try
         {
-            if (terminal.IsScreen) Show("This terminal is a node. Type help for the commands.");
+            if (terminal.IsScreen) Show("This terminal runs a Pinyon node. Type help to list the commands.");
             while (await terminal.ReadLineAsync(commands.Prompt, cancellationToken) is { } line
                 && await commands.RunAsync(line, cancellationToken) is { } answer)
             {

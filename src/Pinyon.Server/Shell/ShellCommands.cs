@@ -2,10 +2,10 @@ using System.Text;
 
 namespace Pinyon.Server.Shell;
 
-/// <summary>The commands of the shell: a line in, its answer out.</summary>
-/// <param name="keyspaces">The groups of this node by name.</param>
-/// <param name="members">Its cluster.</param>
-/// <param name="time">Measures pings.</param>
+/// <summary>Parses and executes the commands of the interactive shell, and returns their output as text.</summary>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="members">The members of the cluster.</param>
+/// <param name="time">The clock that measures the round-trip time of pings.</param>
 internal sealed class ShellCommands(
     IReadOnlyDictionary<string, Keyspace> keyspaces, MemberList members, TimeProvider time)
 {
@@ -14,12 +14,12 @@ internal sealed class ShellCommands(
         ("get KEY", "shows a value; a group with a loader loads a missing one"),
         ("set KEY VALUE", "stores the rest of the line; quote a key with spaces"),
         ("delete KEY", "removes a value"),
-        ("owner KEY", "shows which member has a key"),
-        ("use GROUP", "chooses the group of these commands"),
+        ("owner KEY", "shows which member owns a key"),
+        ("use GROUP", "selects the group that the commands apply to"),
         ("nodes", "lists the members, and pings them"),
         ("heartbeats on|off", "shows a ping of every member each second"),
         ("help", "shows this list"),
-        ("quit", "hands the entries over and stops this node, as Ctrl-D does"),
+        ("quit", "migrates the entries and stops this node, as Ctrl-D does"),
     ];
 
     private string _group = PinyonNodeOptions.DefaultGroup;
@@ -30,7 +30,8 @@ internal sealed class ShellCommands(
 
     private Keyspace Keyspace => keyspaces[_group];
 
-    /// <returns>The answer; null if the line says to quit.</returns>
+    /// <summary>Executes one command line.</summary>
+    /// <returns>The text to print, or null if the command is <c>quit</c> or <c>exit</c>.</returns>
     public async Task<string?> RunAsync(string line, CancellationToken cancellationToken)
     {
         if (line.Length > Terminal.MaxLine) return $"A line has at most {Terminal.MaxLine:N0} characters.";
@@ -63,7 +64,7 @@ internal sealed class ShellCommands(
         }
     }
 
-    /// <summary>Pings all other members.</summary>
+    /// <summary>Pings all other live members, and returns one line with each member's round-trip time.</summary>
     public async Task<string> HeartbeatAsync(CancellationToken cancellationToken)
     {
         string[] others = await Task.WhenAll(members.Living.Where(member => member.Name != members.OwnName)
@@ -78,10 +79,11 @@ internal sealed class ShellCommands(
     private static string Describe(KeyExplanation key) =>
         $"{key.Owner.Name} (slot {key.Slot}, {(key.IsFound ? "has" : "does not have")} a value)";
 
-    private async Task<string> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
-        await Keyspace.GetAsync(key, cancellationToken) is not { } entry ? "(none)"
-        : entry.Length == 0 ? "(empty)"
-        : await ShellText.ShowAsync(entry, cancellationToken);
+    private async Task<string> GetAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        if (await Keyspace.GetAsync(key, cancellationToken) is not { } entry) return "(none)";
+        return entry.Length == 0 ? "(empty)" : await ShellText.ShowAsync(entry, cancellationToken);
+    }
 
     private async Task<string> SetAsync(CacheKey key, string text, CancellationToken cancellationToken)
     {
@@ -117,6 +119,6 @@ internal sealed class ShellCommands(
         long start = time.GetTimestamp();
         return await members.PingAsync(member.Name, cancellationToken)
             ? $"{time.GetElapsedTime(start).TotalMilliseconds:0.0} ms"
-            : "no answer";
+            : "no reply";
     }
 }

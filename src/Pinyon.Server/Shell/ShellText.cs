@@ -2,13 +2,18 @@ using System.Text;
 
 namespace Pinyon.Server.Shell;
 
-/// <summary>Words of a command, and values for a terminal.</summary>
+/// <summary>
+/// Text helpers for the interactive shell, which split command lines into words and format cached values for display.
+/// </summary>
 internal static class ShellText
 {
-    /// <summary>Bytes of a value that are shown: about a screen.</summary>
+    /// <summary>The maximum number of bytes of a value that the shell prints, which is about one screenful.</summary>
     public const int MostShown = 2 << 10;
 
-    /// <summary>Splits off the first word, which may stand in single or double quotes.</summary>
+    /// <summary>
+    /// Splits <paramref name="text"/> into its first word and the remainder. The first word may be enclosed in single
+    /// or double quotes.
+    /// </summary>
     public static (string Word, string After) Split(string text)
     {
         text = text.Trim();
@@ -21,7 +26,10 @@ internal static class ShellText
         return gap < 0 ? (text, "") : (text[..gap], text[gap..].TrimStart());
     }
 
-    /// <summary>The beginning of a value, and its length if there is more.</summary>
+    /// <summary>
+    /// Returns an entry's value as text for display. A value longer than <see cref="MostShown"/> is truncated and
+    /// followed by its total length.
+    /// </summary>
     public static async Task<string> ShowAsync(CacheEntry entry, CancellationToken cancellationToken)
     {
         byte[] start = new byte[Math.Min(entry.Length, MostShown)];

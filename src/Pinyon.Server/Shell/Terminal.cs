@@ -2,15 +2,21 @@ using System.Text;
 
 namespace Pinyon.Server.Shell;
 
-/// <summary>The input and output of the process, which the shell and the log share.</summary>
+/// <summary>
+/// The console of the interactive shell. It reads command lines, and lets log output appear without disturbing the line
+/// that the user is typing.
+/// </summary>
 /// <remarks>
-/// The log writes at any time, so each write erases the line that is being typed and draws it again below. Line editors
-/// of libraries own the screen while they read, and cannot do that. Where input or output is no terminal, there is no
-/// prompt, and lines are read as they come.
+/// The logger can write at any time, so each write erases the current input line and redraws it below the new output.
+/// Line-editing libraries take over the screen while they read, and cannot do this. If input or output is redirected,
+/// no prompt is shown and lines are read without editing.
 /// </remarks>
 internal sealed class Terminal : TextWriter
 {
-    /// <summary>Characters of a line; what follows is dropped, so that the shell can refuse the line.</summary>
+    /// <summary>
+    /// The maximum length of an input line in characters. A longer line is truncated to one character more than this,
+    /// so that the shell can detect and reject it.
+    /// </summary>
     public const int MaxLine = 1 << 20;
 
     private const string Erase = "\r\e[K", SaveCursor = "\e7", RestoreCursor = "\e8";
@@ -18,21 +24,27 @@ internal sealed class Terminal : TextWriter
 
     private readonly StreamWriter _output = new(Console.OpenStandardOutput(), new UTF8Encoding()) { AutoFlush = true };
     private readonly LineEditor _editor = new();
-    private string? _prompt;   // while a line is being typed
+    private string? _prompt; // Null unless the user is typing a line.
 
     private Terminal()
     {
     }
 
-    /// <summary>Whether a person types and reads, and no script.</summary>
+    /// <summary>
+    /// Whether both standard input and standard output are a terminal, as opposed to a pipe or a file.
+    /// </summary>
     public bool IsScreen { get; } = !Console.IsInputRedirected && !Console.IsOutputRedirected;
 
     public override Encoding Encoding => _output.Encoding;
 
-    // The console takes this lock for each write, so any other one would be taken in both orders.
+    // Lock on Console.Out, which the console itself locks for every write. A separate lock would be acquired in both
+    // orders, and could deadlock.
     private static object Lock => Console.Out;
 
-    /// <summary>Takes the place of the console's output. Call it before the log is created.</summary>
+    /// <summary>
+    /// Creates the terminal and redirects <see cref="Console.Out"/> to it. Call this before the console logger is
+    /// created.
+    /// </summary>
     public static Terminal Open()
     {
         var terminal = new Terminal();
@@ -40,21 +52,25 @@ internal sealed class Terminal : TextWriter
         return terminal;
     }
 
-    /// <returns>Null at the end of the input.</returns>
+    /// <summary>
+    /// Reads one line of input. On an interactive terminal, shows <paramref name="prompt"/> and supports line editing.
+    /// </summary>
+    /// <returns>The line, or null at the end of the input.</returns>
     public async Task<string?> ReadLineAsync(string prompt, CancellationToken cancellationToken)
     {
         try
         {
             if (IsScreen) SetPrompt(prompt);
 
-            // A read of the console cannot be cancelled: it is left behind, and ends with the process.
+            // A console read cannot be cancelled, so run it on a dedicated thread. On cancellation, that thread is
+            // abandoned until the process exits.
             return await Task.Factory
                 .StartNew(ReadLine, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
                 .WaitAsync(cancellationToken);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            return null;   // the terminal is gone, or the input cannot be read
+            return null; // Treat a closed terminal or unreadable input as the end of the input.
         }
         finally
         {
@@ -66,7 +82,10 @@ internal sealed class Terminal : TextWriter
 
     public override void WriteLine(string? value) => Write($"{value}\n");
 
-    /// <param name="value">Whole lines.</param>
+    /// <summary>
+    /// Writes output. If the user is typing, erases the input line first and redraws it below the output.
+    /// </summary>
+    /// <param name="value">The text to write, which must consist of complete lines.</param>
     public override void Write(string? value)
     {
         lock (Lock)
@@ -77,7 +96,7 @@ internal sealed class Terminal : TextWriter
             }
             catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
             {
-                // The terminal is gone. The node still has to hand its entries over.
+                // The terminal has been closed. Ignore the error, because the node still has to migrate its entries.
             }
         }
     }
@@ -127,7 +146,8 @@ internal sealed class Terminal : TextWriter
         }
     }
 
-    // A long line scrolls in one row, so that it can be erased. A character beyond ASCII may be twice as wide.
+    // Returns the escape sequences that draw the prompt and the input line. A long line scrolls within one row, so that
+    // it can be erased again. Non-ASCII characters are assumed to be two columns wide.
     private string Typed()
     {
         string left = _prompt + _editor.Left;

@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.Server.Supervision;
 
-/// <summary><c>pinyon-server --health</c>: asks the node beside it whether it is ready. The image has no curl.
+/// <summary>
+/// Implements <c>pinyon-server --health</c>, which asks the server on the same machine whether it is ready. Container
+/// health checks use this command because the image does not include curl.
 /// </summary>
 internal static class HealthProbe
 {
@@ -10,7 +12,8 @@ internal static class HealthProbe
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
-    /// <summary>Prints the node's answer, or why there is none, and returns whether the node is ready.</summary>
+    /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
+    /// <returns>True if the node is ready.</returns>
     [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
     [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
     public static async Task<bool> AskAsync(Uri health, TextWriter output)
@@ -27,7 +30,7 @@ internal static class HealthProbe
         }
         catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
         {
-            string reason = fault is HttpRequestException ? fault.Message : $"no answer in {Patience.TotalSeconds} s";
+            string reason = fault is HttpRequestException ? fault.Message : $"no response in {Patience.TotalSeconds} s";
             await output.WriteLineAsync($"No node is ready at {health}: {reason.TrimEnd('.')}.");
             return false;
         }

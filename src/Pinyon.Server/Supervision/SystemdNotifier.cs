@@ -3,11 +3,15 @@ using System.Net.Sockets;
 
 namespace Pinyon.Server.Supervision;
 
-/// <summary>Reports to systemd that the node is ready, that it is alive, and that it stops; see sd_notify(3).</summary>
+/// <summary>
+/// Notifies systemd when the server is ready and when it is stopping, and sends watchdog keep-alive messages. See
+/// sd_notify(3).
+/// </summary>
 /// <remarks>
-/// Signs of life come from the thread pool, which also answers clients: they end when the process or that pool hangs.
-/// They do not depend on other members, whose trouble no restart of this node cures.
-/// Microsoft.Extensions.Hosting.Systemd has no watchdog, and would replace the format of the log.
+/// The keep-alive messages are sent from the thread pool, which also serves clients, so they stop if the process or the
+/// thread pool hangs. They do not depend on other members, because restarting this node would not fix another member's
+/// problem. Microsoft.Extensions.Hosting.Systemd is not used because it has no watchdog support and would replace the
+/// log format.
 /// </remarks>
 internal sealed partial class SystemdNotifier : IDisposable
 {
@@ -30,7 +34,10 @@ internal sealed partial class SystemdNotifier : IDisposable
         }
     }
 
-    /// <summary>Follows the life of the process; null if systemd does not ask for that.</summary>
+    /// <summary>
+    /// Starts sending lifetime notifications to systemd. Returns null if <c>NOTIFY_SOCKET</c> is not set, which means
+    /// that systemd does not expect any.
+    /// </summary>
     public static SystemdNotifier? Start(IHostApplicationLifetime lifetime, ILogger logger) =>
         Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is { Length: > 0 } socket
             ? new SystemdNotifier(socket, lifetime, logger)

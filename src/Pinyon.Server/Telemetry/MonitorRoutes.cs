@@ -6,7 +6,9 @@ using Pinyon.Server.Http;
 
 namespace Pinyon.Server.Telemetry;
 
-/// <summary>The paths of the probes, the metrics and the dashboard, with the handlers that applications map too.
+/// <summary>
+/// The server's HTTP routes for health probes, Prometheus metrics and the dashboard. They use the same handlers that an
+/// ASP.NET Core application maps with the <c>MapPinyon</c> methods.
 /// </summary>
 internal static class MonitorRoutes
 {

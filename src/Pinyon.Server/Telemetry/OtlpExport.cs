@@ -10,12 +10,18 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Telemetry;
 
-/// <summary>Sends metrics, traces and logs to a collector. Without one, OpenTelemetry's SDK is never loaded.</summary>
+/// <summary>
+/// Exports metrics, traces and logs to an OpenTelemetry collector over OTLP. If no collector is configured, the
+/// OpenTelemetry SDK is never loaded.
+/// </summary>
 internal sealed partial class OtlpExport(OtlpOptions otlp, string node, ILogger logger) : IHostedService, IDisposable
 {
     private const int MetricsMilliseconds = 15_000;
 
-    /// <summary>A silent collector delays the node's end by this, for each of the three signals.</summary>
+    /// <summary>
+    /// The default timeout for one export, in milliseconds. An unresponsive collector delays the server's shutdown by
+    /// this long for each of metrics, traces and logs.
+    /// </summary>
     private const int TimeoutMilliseconds = 3_000;
 
     private MeterProvider? _metrics;
@@ -51,7 +57,9 @@ internal sealed partial class OtlpExport(OtlpOptions otlp, string node, ILogger 
         return Task.CompletedTask;
     }
 
-    /// <summary>Sends the rest, while the node's counters can still be read.</summary>
+    /// <summary>
+    /// Exports the remaining metrics and traces at shutdown, while the node's counters can still be read.
+    /// </summary>
     public Task StopAsync(CancellationToken cancellationToken)
     {
         Dispose();
@@ -78,10 +86,14 @@ internal sealed partial class OtlpExport(OtlpOptions otlp, string node, ILogger 
         int.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out int value)
         && value > 0 ? value : null;
 
-    [LoggerMessage(1, LogLevel.Warning, "The collector {Collector} takes no metrics: check --otlp and its protocol.")]
+    [LoggerMessage(1, LogLevel.Warning,
+        "Failed to export metrics to the collector {Collector}. Check the --otlp address and its protocol.")]
     private static partial void LogFailed(ILogger logger, Uri collector);
 
-    /// <summary>Only requests of clients begin traces; pings and lease renewals would drown them.</summary>
+    /// <summary>
+    /// Starts new traces only for client requests. Traces of background work, such as pings and lease renewals, would
+    /// otherwise far outnumber them.
+    /// </summary>
     private sealed class RequestSampler(Sampler share) : Sampler
     {
         public override SamplingResult ShouldSample(in SamplingParameters samplingParameters) =>
@@ -90,7 +102,10 @@ internal sealed partial class OtlpExport(OtlpOptions otlp, string node, ILogger 
                 : new SamplingResult(SamplingDecision.Drop);
     }
 
-    /// <summary>Reports the first failure of each outage, which the SDK keeps to itself.</summary>
+    /// <summary>
+    /// A metric exporter that invokes a callback on the first failed export of each outage. The OpenTelemetry SDK does
+    /// not report such failures itself.
+    /// </summary>
     private sealed class WatchedExporter(OtlpExporterOptions target, Action failed) : OtlpMetricExporter(target)
     {
         private ExportResult _last = ExportResult.Success;

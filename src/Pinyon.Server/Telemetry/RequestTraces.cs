@@ -4,15 +4,20 @@ using Pinyon.Server.Http;
 
 namespace Pinyon.Server.Telemetry;
 
-/// <summary>Makes a client's request a span, which continues the client's trace. It names the route and never the
-/// path, since that has the key.</summary>
+/// <summary>
+/// Creates a tracing span for each client HTTP request, continuing the client's trace if the request has one. The span
+/// is named after the route and not the request path, because the path contains the cache key.
+/// </summary>
 internal static class RequestTraces
 {
     public const string Name = "Pinyon.Server";
 
     private static readonly ActivitySource Source = new(Name);
 
-    /// <summary>The same route with traces; probes and scrapes get none.</summary>
+    /// <summary>
+    /// Returns a copy of <paramref name="route"/> whose handler creates a span per request. Administrative routes, such
+    /// as probes and metric scrapes, are returned unchanged.
+    /// </summary>
     public static HttpRoute Of(HttpRoute route) => route.Audience is Audience.Clients or Audience.Writers
         ? route with { Handler = (context, path) => AnswerAsync(route, context, path.ToString()) }
         : route;

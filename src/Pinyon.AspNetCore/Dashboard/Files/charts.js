@@ -1,17 +1,19 @@
-// Traffic and hit ratio over time. The node only counts; rates and their history are made here.
+// Draws the traffic and hit ratio charts. The node reports only totals, so this module computes rates and their history.
 
 import { isUp } from "./ring.js";
 import { byId, duration, percent, rate, shape, short, show, sum } from "./view.js";
 
-const SPANS = [60, 120, 300, 600]; // seconds: the shortest one that has room for the history is drawn
-const LONGEST_STEP = 20; // seconds: a longer time without figures is a gap in the curves
+// The possible time ranges of a chart, in seconds. The shortest range that covers the history is drawn.
+const SPANS = [60, 120, 300, 600];
+// If two samples are further apart than this many seconds, the curves show a gap between them.
+const MAX_SAMPLE_GAP = 20;
 const LABEL_WIDTH = 52;
 const COUNTERS = ["reads", "forwarded", "hits", "writes", "loads"];
 
 let last = null;
 let history = [];
 
-/** A read that was forwarded is a hit or a miss at its owner. */
+/** Returns the hit ratio. Forwarded reads are excluded, because they count as hits or misses on the key's owner. */
 const ratioOf = ({ hits, reads, forwarded }) => reads > forwarded ? Math.min(1, hits / (reads - forwarded)) : NaN;
 
 export function showTraffic({ name, seconds, groups, members }) {
@@ -29,7 +31,7 @@ function record(next) {
     if (isSameProcess) {
         const step = next.seconds - last.seconds;
         const rates = Object.fromEntries(COUNTERS.map(counter =>
-            [counter, step > LONGEST_STEP ? NaN : (next[counter] - last[counter]) / step]));
+            [counter, step > MAX_SAMPLE_GAP ? NaN : (next[counter] - last[counter]) / step]));
         history.push({ seconds: next.seconds, change: next.up - last.up, ratio: ratioOf(rates), ...rates });
     }
 
@@ -77,10 +79,10 @@ function draw(id, tones, top, format) {
 
     const ranges = Object.keys(tones).map(series =>
         `${series} from ${format(Math.min(...valuesOf(series)))} to ${format(Math.max(...valuesOf(series)))}`);
-    byId(id).ariaLabel = curves.length > 0 ? `Last ${duration(span)}: ${ranges.join(", ")}` : "No figures yet";
+    byId(id).ariaLabel = curves.length > 0 ? `Last ${duration(span)}: ${ranges.join(", ")}` : "No data yet";
 }
 
-/** The stretches of the history in which a series has values. */
+/** Splits the history into runs of consecutive samples in which the series has a value. */
 function runsOf(series) {
     const runs = [[]];
     for (const point of history) {

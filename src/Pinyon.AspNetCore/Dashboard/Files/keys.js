@@ -1,19 +1,19 @@
-// The hot keys, and one key explained.
+// Shows the list of hot keys, and the panel that explains where a single key is stored.
 
-import { ask } from "./api.js";
+import { request } from "./api.js";
 import { markSlot } from "./ring.js";
 import { bar, byId, duration, element, named, rate, show, showFacts, visible } from "./view.js";
 
-let asked = null;
+let currentQuery = null;
 
 export function showKeys({ groups, hotKeys }) {
     show("group", ...groups.map(({ name }) => new Option(visible(name), name)));
 
-    // The list holds still while the user chooses from it.
+    // Do not update the list while the user is hovering over it or has focused one of its keys.
     const isPointedAt = matchMedia("(hover: hover)").matches && byId("hot-keys").querySelector("button:hover");
     if (isPointedAt || byId("hot-keys").matches(":focus-within")) return;
     const rows = hotKeys.filter(hot => hot.rate >= .5).map(hot => rowOf(hot, hotKeys[0].rate));
-    show("hot-keys", ...rows.length > 0 ? rows : [element("li", "note", "No key of this node is read often.")]);
+    show("hot-keys", ...rows.length > 0 ? rows : [element("li", "note", "This node has no hot keys.")]);
 }
 
 function rowOf(hot, highest) {
@@ -31,14 +31,14 @@ function rowOf(hot, highest) {
 }
 
 async function explain(query, method) {
-    asked = query;
+    currentQuery = query;
     byId("remove").hidden = true;
-    const entry = await ask("key", query, method).catch(fault => ({ fault }));
-    if (asked !== query) return; // a later question has overtaken this one
+    const entry = await request("key", query, method).catch(error => ({ error }));
+    if (currentQuery !== query) return; // a newer query has replaced this one
 
     const verdict = entry.found ? ` is cached${entry.hot ? ", and hot" : ""}.` : " is not cached.";
-    show("verdict", ...entry.fault ? [entry.fault.message] : [named(query.key), verdict]);
-    showFacts("facts", entry.fault ? {} : factsOf(entry));
+    show("verdict", ...entry.error ? [entry.error.message] : [named(query.key), verdict]);
+    showFacts("facts", entry.error ? {} : factsOf(entry));
     markSlot(entry.slot ?? null);
     byId("remove").hidden = !(entry.found && entry.mayRemove);
 }
@@ -46,9 +46,9 @@ async function explain(query, method) {
 const factsOf = entry => ({
     Slot: `${entry.slot}`,
     Owner: entry.owner,
-    "Stand-in": entry.standIn ?? "none",
+    "Fallback node": entry.fallback ?? "none",
     Replicas: entry.replicas.join(", ") || "none",
-    "Hot copies": entry.holders.join(", ") || "none",
+    "Near caches": entry.leaseHolders.join(", ") || "none",
     ...entry.found && {
         Age: duration(entry.age),
         Expires: entry.timeToLive === null ? "never" : `in ${duration(entry.timeToLive)}`,
@@ -61,7 +61,7 @@ byId("ask").addEventListener("submit", event => {
 });
 
 byId("remove").addEventListener("click", () => {
-    if (!confirm(`Remove ${visible(asked.key)} from the whole cluster?`)) return;
+    if (!confirm(`Remove ${visible(currentQuery.key)} from the whole cluster?`)) return;
     byId("answer").focus();
-    explain(asked, "DELETE");
+    explain(currentQuery, "DELETE");
 });

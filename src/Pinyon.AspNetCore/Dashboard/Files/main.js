@@ -1,32 +1,37 @@
-// Asks the node for its state once a second while the page is visible, and hands it to the parts of the page.
+// Polls the node's state once a second while the page is visible, and passes the state to each panel.
 
-import { ask, hasToken, signIn } from "./api.js";
+import { request, hasToken, signIn } from "./api.js";
 import { drawCharts, showTraffic } from "./charts.js";
 import { showKeys } from "./keys.js";
 import { showRing } from "./ring.js";
 import { bar, byId, bytes, element, named, rate, show, showFacts, sum, visible, whole } from "./view.js";
 
-/** Behind a load balancer, the page stays with its node until so many answers in a row came from others. */
-const MOST_OTHERS = 10;
+/**
+ * Behind a load balancer, responses can come from different nodes. The page keeps showing the same node until this
+ * many consecutive responses have come from other nodes.
+ */
+const MAX_OTHER_NODE_RESPONSES = 10;
 
 let shown = null;
-let others = 0;
+let otherNodeResponses = 0;
 let isPaused = false;
 
 async function poll() {
     try {
-        if (!isPaused && !document.hidden) take(await ask("state", { ring: shown?.ring ?? "" }));
-    } catch (fault) {
-        if (fault.needsToken) return askForToken(fault);
-        showStatus("offline", `${fault.message} Trying again.`);
+        if (!isPaused && !document.hidden) update(await request("state", { ring: shown?.ring ?? "" }));
+    } catch (error) {
+        if (error.needsToken) return promptForToken(error);
+        showStatus("offline", `${error.message} Retrying.`);
     }
 
     setTimeout(poll, 1000);
 }
 
-function take(state) {
-    if (isPaused || (shown && state.name !== shown.name && ++others < MOST_OTHERS)) return;
-    others = 0;
+function update(state) {
+    if (isPaused) return;
+    const isOtherNode = shown && state.name !== shown.name;
+    if (isOtherNode && ++otherNodeResponses < MAX_OTHER_NODE_RESPONSES) return;
+    otherNodeResponses = 0;
     shown = { ...state, owners: state.owners ?? shown.owners };
     document.title = `${visible(shown.name)} · Pinyon`;
     show("name", visible(shown.name));
@@ -52,8 +57,8 @@ function showMemory({ groups }) {
             `${whole(group.entries)} ${group.entries === 1 ? "entry" : "entries"}, ${whole(group.evicted)} evicted`))));
 }
 
-function askForToken(fault) {
-    showStatus("locked", hasToken() ? fault.message : null);
+function promptForToken(error) {
+    showStatus("locked", hasToken() ? error.message : null);
     lock(true);
     byId("token").focus();
 }
@@ -77,7 +82,7 @@ byId("pause").addEventListener("click", () => {
     showStatus(isPaused ? "paused" : "connecting", shown?.problem);
 });
 
-// The theme follows the system until the user chooses one.
+// Use the system's color scheme until the user chooses a theme.
 const systemIsDark = matchMedia("(prefers-color-scheme: dark)");
 const theme = () => localStorage.getItem("pinyon-theme") ?? (systemIsDark.matches ? "dark" : "light");
 

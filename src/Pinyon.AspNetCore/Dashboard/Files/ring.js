@@ -1,5 +1,6 @@
-// The ring, its members, and the slots that move between them.
-// Slot 0 is at the top. A spoke is a run of slots, divided among the members by how many of them each owns.
+// Draws the slot ring, the member table and the progress of slot migration.
+// Slot 0 is at the top of the ring. Each spoke represents a range of consecutive slots, and is divided among the
+// members in proportion to the number of slots that each member owns in that range.
 
 import { byId, bytes, element, named, shape, show, showFacts, sum, whole } from "./view.js";
 
@@ -10,13 +11,13 @@ const lastSeen = new Map();
 
 export const isUp = member => ["alive", "leaving"].includes(member.state);
 
-/** A member keeps its colour when others come and go. */
+/** Returns the CSS class for a member's color. The color stays the same when other members join or leave. */
 function toneOf(name) {
     if (!tones.has(name)) tones.set(name, `tone-${tones.size % TONES}`);
     return tones.get(name);
 }
 
-/** A member that has died or left stays in the table for five minutes, so that the user notices. */
+/** Returns the current members plus those that failed or left in the last five minutes, so that the user notices. */
 function withGone(members) {
     const now = performance.now();
     for (const member of members) lastSeen.set(member.name, { ...member, at: now });
@@ -30,16 +31,16 @@ export function showRing({ name, members, owners, handoff }) {
     show("spokes", ...spokesOf(owners, up));
     show("answering", `${up.length} of ${members.length}`);
     show("answering-note", members.length === 1 ? "member is up" : "members are up");
-    show("moving", handoff.awaited + handoff.leaving > 0 ? "Slots are moving" : "No slots are moving");
+    show("moving", handoff.awaited + handoff.leaving > 0 ? "Slots are migrating" : "No slots are migrating");
     showFacts("handoff", {
-        Arriving: whole(handoff.awaited),
-        Leaving: whole(handoff.leaving),
-        "Slots given": whole(handoff.given),
+        Importing: whole(handoff.awaited),
+        Migrating: whole(handoff.leaving),
+        "Slots migrated": whole(handoff.given),
         "Entries sent": `${whole(handoff.entries)} · ${bytes(handoff.bytes)}`,
     });
 }
 
-/** Points at a slot; null: at none. */
+/** Moves the marker on the ring to the given slot, or hides the marker if the slot is null. */
 export function markSlot(slot) {
     byId("marker").setAttribute("visibility", slot === null ? "hidden" : "visible");
     byId("marker").setAttribute("transform", `rotate(${360 * slot / SLOTS})`);

@@ -1,4 +1,5 @@
-// Makes elements and formats numbers. Keys and names are hostile text: they only ever become text nodes.
+// Helpers that create DOM elements and format numbers.
+// Keys and member names are untrusted input, so they are only ever inserted as text nodes.
 
 export const byId = id => document.getElementById(id);
 
@@ -15,7 +16,7 @@ export function shape(tag, attributes, text = "") {
     return made;
 }
 
-/** Replaces only the children that differ, so a selection stays and a screen reader keeps its place. */
+/** Sets an element's children. Replaces only those that changed, to preserve selections and screen reader position. */
 export function show(id, ...children) {
     const parent = byId(id);
     children.map(child => child instanceof Node ? child : new Text(child)).forEach((child, i) => {
@@ -31,7 +32,7 @@ export function showFacts(id, facts) {
         element("div", "", element("dt", "", name), element("dd", "", visible(value)))));
 }
 
-/** Spells out the characters that would hide or reorder text. */
+/** Escapes control and formatting characters, which could hide or reorder the displayed text. */
 export const visible = text => text.replace(/[\p{Cc}\p{Cf}]/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`);
 
 export const named = (text, className = "") => element("bdi", className, visible(text));

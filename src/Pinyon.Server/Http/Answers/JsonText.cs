@@ -4,14 +4,18 @@ using System.Text.Unicode;
 
 namespace Pinyon.Server.Http.Answers;
 
-/// <summary>Writes text as a readable JSON string: only characters that JSON requires are escaped.</summary>
+/// <summary>
+/// Encodes UTF-8 text as a JSON string. Escapes only the characters that JSON requires, so that the output stays
+/// readable.
+/// </summary>
 internal static class JsonText
 {
     private static readonly SearchValues<byte> Escaped = SearchValues.Create(
         [(byte)'"', (byte)'\\', .. Enumerable.Range(0, 0x20).Select(code => (byte)code)]);
 
-    /// <param name="text">UTF-8; invalid bytes become U+FFFD.</param>
-    /// <returns>The string, in quotes.</returns>
+    /// <summary>Encodes text as a JSON string literal.</summary>
+    /// <param name="text">UTF-8 text. Invalid bytes are replaced with U+FFFD.</param>
+    /// <returns>The UTF-8 bytes of the escaped string, including the enclosing quotes.</returns>
     public static byte[] Quote(ReadOnlySpan<byte> text)
     {
         if (Utf8.IsValid(text) && !text.ContainsAny(Escaped)) return [(byte)'"', .. text, (byte)'"'];
@@ -23,9 +27,9 @@ internal static class JsonText
         return quoted.WrittenSpan.ToArray();
     }
 
-    /// <summary>Writes text as a part of a JSON string.</summary>
-    /// <param name="text">UTF-8; invalid bytes become U+FFFD.</param>
-    /// <param name="writer">Where to.</param>
+    /// <summary>Writes text with JSON string escaping, without the enclosing quotes.</summary>
+    /// <param name="text">UTF-8 text. Invalid bytes are replaced with U+FFFD.</param>
+    /// <param name="writer">The destination for the escaped bytes.</param>
     public static void Escape(ReadOnlySpan<byte> text, IBufferWriter<byte> writer)
     {
         if (!Utf8.IsValid(text)) text = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(text));
@@ -39,14 +43,23 @@ internal static class JsonText
         writer.Write(text);
     }
 
-    /// <summary>The bytes at the end of a text that begin a character and do not end it: 0 to 3.</summary>
+    /// <summary>
+    /// Returns the number of bytes, from 0 to 3, at the end of <paramref name="text"/> that form an incomplete UTF-8
+    /// character.
+    /// </summary>
     public static int CutCharacter(ReadOnlySpan<byte> text)
     {
         for (int i = 1; i <= Math.Min(3, text.Length); i++)
         {
             byte code = text[^i];
-            if ((code & 0xC0) == 0x80) continue;   // not the first byte of its character
-            int length = code >= 0xF0 ? 4 : code >= 0xE0 ? 3 : code >= 0xC0 ? 2 : 1;
+            if ((code & 0xC0) == 0x80) continue; // Skip UTF-8 continuation bytes.
+            int length = code switch
+            {
+                >= 0xF0 => 4,
+                >= 0xE0 => 3,
+                >= 0xC0 => 2,
+                _ => 1,
+            };
             return length > i ? i : 0;
         }
 

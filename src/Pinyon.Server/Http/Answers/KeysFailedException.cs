@@ -1,10 +1,10 @@
 namespace Pinyon.Server.Http.Answers;
 
-/// <summary>A request on many keys failed for some of them.</summary>
-/// <param name="count">How many there were.</param>
-/// <param name="failed">Those that failed, and why.</param>
+/// <summary>Thrown when a request that writes several keys fails for at least one of them.</summary>
+/// <param name="count">The total number of keys in the request.</param>
+/// <param name="failed">The keys that failed, each with its error.</param>
 internal sealed class KeysFailedException(int count, IReadOnlyList<BatchSetResult> failed)
-    : Exception($"{failed.Count} of {count} keys failed, the first one: {failed[0].Error!.Message}")
+    : Exception($"{failed.Count} of {count} keys failed. First error: {failed[0].Error!.Message}")
 {
     public int Count => count;
 

@@ -4,16 +4,24 @@ using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Http.Answers;
 
-/// <summary>Sends a long value in pieces, each when the client has read the one before: it is never copied whole.
+/// <summary>
+/// Streams a large value to an HTTP client in chunks. Each chunk is sent only after the client has accepted the
+/// previous one, so the value is never copied into memory as a whole.
 /// </summary>
-/// <param name="time">The clock for clients that read slowly.</param>
+/// <param name="time">The clock for the timeout that disconnects slow clients.</param>
 internal sealed class LongAnswer(TimeProvider time)
 {
-    /// <summary>Longer values are sent in pieces of this size; others in one write with the rest.</summary>
+    /// <summary>
+    /// The size of the chunks in which a large value is streamed, in bytes. A value up to this size is sent in a single
+    /// write instead.
+    /// </summary>
     public const int PieceSize = 64 << 10;
 
-    /// <summary>Answers under way that get larger pieces, and larger buffers of the system. What clients do not read
-    /// stays there: thousands of them could fill what the system has for all connections, and stop every one.</summary>
+    /// <summary>
+    /// The maximum number of concurrent responses that use large chunks and an enlarged socket send buffer. Unread data
+    /// stays in the kernel's buffers, so thousands of slow clients could otherwise exhaust the kernel's socket memory
+    /// and stall every connection.
+    /// </summary>
     private const int MostLarge = 128;
 
     private const int SmallPiece = 16 << 10;
@@ -21,17 +29,23 @@ internal sealed class LongAnswer(TimeProvider time)
 
     private int _large;
 
-    /// <summary>Sends the body of a response whose headers are set, but for its length.</summary>
-    /// <param name="context">The request.</param>
-    /// <param name="entry">The entry, whose stream is read to its end; its caller disposes it.</param>
-    /// <param name="before">What stands in front of the value.</param>
-    /// <param name="after">What stands behind it.</param>
-    /// <param name="isText">The value is escaped as a part of a JSON string.</param>
-    /// <exception cref="IOException">The rest of the value cannot be had.</exception>
+    /// <summary>
+    /// Streams a value as the response body, and sets Content-Length if the length is known. The caller must have set
+    /// all other headers.
+    /// </summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="entry">
+    /// The entry whose value is sent. Its stream is read to the end, and the caller disposes it.
+    /// </param>
+    /// <param name="before">The bytes to write before the value.</param>
+    /// <param name="after">The bytes to write after the value.</param>
+    /// <param name="isText">True to escape the value as the contents of a JSON string.</param>
+    /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
     public async Task SendAsync(
         HttpContext context, CacheEntry entry, ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after, bool isText)
     {
-        // How long it is when it is escaped is known only at its end, so such an answer is sent in chunks.
+        // The length of escaped text is not known in advance, so such a response uses chunked transfer encoding instead
+        // of Content-Length.
         if (!isText) context.Response.ContentLength = before.Length + entry.Length + after.Length;
         if (HttpMethods.IsHead(context.Request.Method)) return;
 
@@ -51,7 +65,7 @@ internal sealed class LongAnswer(TimeProvider time)
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
-            context.Abort();   // the client reads too slowly
+            context.Abort(); // The client is reading too slowly.
         }
         finally
         {
@@ -78,7 +92,9 @@ internal sealed class LongAnswer(TimeProvider time)
         byte[] piece = ArrayPool<byte>.Shared.Rent(size);
         try
         {
-            int cut = 0;   // bytes at the beginning of the piece that belong to a character of the last one
+            // The number of bytes at the start of the buffer that were carried over from the previous chunk, because
+            // they begin an incomplete UTF-8 character.
+            int cut = 0;
             for (long at = 0; at < entry.Length;)
             {
                 int count = await ReadAsync(entry, at, piece.AsMemory(cut, size - cut), cancellationToken);

@@ -5,17 +5,26 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Answers;
 
-/// <summary>Reports as JSON, and the error answers of all HTTP dialects: a status, and a reason as text.</summary>
+/// <summary>
+/// Helper methods that write the responses that all HTTP APIs share: JSON reports, and errors with a status code and a
+/// plain-text reason.
+/// </summary>
 /// <remarks>
-/// The text of an error never comes from an exception: that may name members, their addresses, or what an origin said,
-/// and is for the log.
+/// Error text is never taken from a cache exception's message, which can contain member names, addresses or an origin's
+/// response. Those details go only to the log.
 /// </remarks>
 internal static class Replies
 {
-    /// <summary>At most so many keys are listed; the count in the message is complete.</summary>
+    /// <summary>
+    /// The maximum number of failed keys that an error response lists. The count in the error message still includes
+    /// all failed keys.
+    /// </summary>
     private const int NamedKeys = 1_000;
 
-    /// <summary>A reason may quote the request, which can be long; its middle is left out then.</summary>
+    /// <summary>
+    /// The maximum length of an error message in characters. A message can quote a long part of the request, in which
+    /// case its middle is cut out.
+    /// </summary>
     private const int LongestReason = 500;
 
     public static Task FaultAsync(HttpContext context, RequestFault fault)
@@ -33,7 +42,10 @@ internal static class Replies
         return context.Response.WriteAsync(line + "\n", context.RequestAborted);
     }
 
-    /// <summary>Answers with JSON and a newline: its first reader is a person at a terminal.</summary>
+    /// <summary>
+    /// Writes <paramref name="report"/> as a JSON response, followed by a newline so that it displays cleanly in a
+    /// terminal.
+    /// </summary>
     public static async Task JsonAsync<T>(HttpContext context, T report, JsonTypeInfo<T> type)
     {
         await context.Response.WriteAsJsonAsync(report, type, cancellationToken: context.RequestAborted);
@@ -65,41 +77,44 @@ internal static class Replies
         writer.WriteEndObject();
     }
 
-    /// <summary>Refuses a request for its token, as RFC 6750 has it.</summary>
-    /// <param name="context">The request.</param>
-    /// <param name="held">The rights of its token; null: it has none, or one that is not known.</param>
-    /// <param name="needed">The right that it needs.</param>
+    /// <summary>
+    /// Rejects a request with 401 if its bearer token is missing or invalid, or with 403 if the token lacks a
+    /// permission, as RFC 6750 specifies.
+    /// </summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="held">The permissions of the request's token, or null if the token is missing or unknown.</param>
+    /// <param name="needed">The permission that the request requires.</param>
     public static Task NoAccessAsync(HttpContext context, Rights? held, Rights needed)
     {
         string right = needed.ToString().ToLowerInvariant();
         bool isGiven = context.Request.Headers.Authorization.Count > 0;
         (int status, string challenge, string reason) = (held, isGiven) switch
         {
-            (null, false) => (401, "Bearer", $"This needs a token with the right '{right}': send it in the header "
-                + "'Authorization: Bearer TOKEN'."),
+            (null, false) => (401, "Bearer", $"This request needs a token with the permission '{right}'. "
+                + "Send it in the header 'Authorization: Bearer TOKEN'."),
             (null, true) => (401, "Bearer error=\"invalid_token\"", "The token is not valid."),
             _ => (403, $"Bearer error=\"insufficient_scope\", scope=\"{right}\"",
-                $"The token is valid, but lacks the right '{right}'."),
+                $"The token is valid, but lacks the permission '{right}'."),
         };
         context.Response.Headers.WWWAuthenticate = challenge;
         return FaultAsync(context, new RequestFault(status, reason));
     }
 
-    /// <summary>What a client learns of a failure.</summary>
+    /// <summary>Returns the error message that is sent to a client for a kind of cache failure.</summary>
     public static string ReasonOf(CacheFailure failure) => failure switch
     {
         CacheFailure.OwnerUnreachable => "The key's owner cannot be reached.",
-        CacheFailure.TimedOut => "The request was not answered in time.",
-        CacheFailure.TooLarge => "The value is larger than its owner can keep.",
-        CacheFailure.Late => "The write reached the key's owner too late, and was not applied.",
+        CacheFailure.TimedOut => "The request timed out.",
+        CacheFailure.TooLarge => "The value is too large for the key's owner to store.",
+        CacheFailure.Late => "The write reached the key's owner after its deadline, and was not applied.",
         CacheFailure.NoOwner => "The nodes do not agree on who owns the key. Try again.",
         CacheFailure.NoSuchGroup => "The key's owner does not have this group.",
         CacheFailure.LoadFailed => "The value could not be loaded.",
         CacheFailure.Busy => "Too many requests are waiting. Try again.",
-        CacheFailure.OutcomeUnknown => "Whether the write was applied is not known. Read the key before you try again.",
-        CacheFailure.NotANumber => "The value is not a decimal integer of 64 bits.",
+        CacheFailure.OutcomeUnknown => "The write may or may not have been applied. Read the key before you retry.",
+        CacheFailure.NotANumber => "The value is not a 64-bit decimal integer.",
         CacheFailure.Overflow => "The sum does not fit into 64 bits.",
-        _ => "The key's owner gave no usable answer.",
+        _ => "The key's owner sent an invalid reply.",
     };
 
     public static int StatusOf(CacheFailure failure) => failure switch

@@ -4,21 +4,29 @@ using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Answers;
 
-/// <summary>How a dialect answers with the bytes of a value.</summary>
-/// <param name="longAnswer">Sends long values.</param>
-/// <param name="contentType">The type of the answer.</param>
-/// <param name="before">What stands in front of the value.</param>
-/// <param name="after">What stands behind it.</param>
+/// <summary>
+/// Reads a cached value and writes it as an HTTP response, with the content type, prefix and suffix that a
+/// compatibility API requires.
+/// </summary>
+/// <param name="longAnswer">Streams large values to the client.</param>
+/// <param name="contentType">The Content-Type of the response.</param>
+/// <param name="before">The bytes to write before the value, if any.</param>
+/// <param name="after">The bytes to write after the value, if any.</param>
 internal sealed class ValueAnswer(
     LongAnswer longAnswer, string contentType, byte[]? before = null, byte[]? after = null)
 {
-    /// <summary>Answers with the value of the key in the query: <c>?key=pine</c>.</summary>
+    /// <summary>
+    /// Responds with the value of the key that the <c>key</c> query parameter names, as in <c>?key=pine</c>.
+    /// </summary>
     public Task GetAsync(HttpContext context, Keyspace keyspace) =>
         Form.ReadKey(context.Request, out CacheKey key) is { } fault
             ? Replies.FaultAsync(context, fault)
             : GetAsync(context, keyspace, key);
 
-    /// <summary>Answers with the value of a key, or with 404 in the words of the GeeCache family.</summary>
+    /// <summary>
+    /// Responds with the value of <paramref name="key"/>. If the key is not found, responds with 404 and the error
+    /// message that GeeCache and its derivatives use.
+    /// </summary>
     public async Task GetAsync(HttpContext context, Keyspace keyspace, CacheKey key)
     {
         if (await keyspace.GetAsync(key, context.RequestAborted) is not { } entry)
@@ -39,13 +47,16 @@ internal sealed class ValueAnswer(
             : SendShortAsync(context.Response, before, entry.Value, after);
     }
 
-    /// <summary>Sends a whole answer of three parts in one write.</summary>
+    /// <summary>
+    /// Sends a response body that consists of a prefix, a small value and a suffix, in a single flush.
+    /// </summary>
     public static async Task SendShortAsync(
         HttpResponse response, ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> value, ReadOnlyMemory<byte> after)
     {
         response.ContentLength = before.Length + value.Length + after.Length;
 
-        // What is written before the headers is copied once more. Both waits end with the connection.
+        // Start the response first, because Kestrel makes an extra copy of any body bytes written before the headers.
+        // No cancellation token is needed here or for the flush: both complete when the connection closes.
         await response.StartAsync(CancellationToken.None);
         PipeWriter writer = response.BodyWriter;
         if (!before.IsEmpty) writer.Write(before.Span);

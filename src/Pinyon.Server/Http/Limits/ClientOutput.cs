@@ -3,10 +3,13 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>The output to a client, with a limit on how long it may stay unread.</summary>
+/// <summary>
+/// Wraps the output of a client connection, and aborts the connection if the client stops reading for too long.
+/// </summary>
 /// <remarks>
-/// A write waits only when the client does not read. The connection then counts as idle, so a new one can take its
-/// place; and it ends if the wait lasts. The same holds for the last bytes before the connection is closed.
+/// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle and can be
+/// evicted for a new connection. If the wait times out, the connection is aborted. The same applies to sending the last
+/// bytes when the connection is closed.
 /// </remarks>
 internal sealed class ClientOutput(ConnectionContext connection, ConnectionQueue.Ticket? ticket, TimeProvider time)
     : PipeWriter, IDuplexPipe
@@ -29,7 +32,10 @@ internal sealed class ClientOutput(ConnectionContext connection, ConnectionQueue
         return flush.IsCompleted ? flush : WaitAsync(flush);
     }
 
-    /// <summary>Sends what is left, and closes the connection.</summary>
+    /// <summary>
+    /// Sends any remaining output and closes the connection. Aborts the connection if the client does not read the
+    /// output in time.
+    /// </summary>
     public async Task CloseAsync()
     {
         using ITimer limit = BeginWait();
@@ -54,7 +60,9 @@ internal sealed class ClientOutput(ConnectionContext connection, ConnectionQueue
 
     private ITimer BeginWait()
     {
-        ticket?.Serve();   // so that a client that goes on reading stays at the end of the line
+        // Marking the connection active and then idle moves it to the back of the eviction queue, which protects a
+        // client that is still reading.
+        ticket?.Serve();
         ticket?.Wait();
         return time.CreateTimer(_ => connection.Abort(), state: null, LongestWait, Timeout.InfiniteTimeSpan);
     }

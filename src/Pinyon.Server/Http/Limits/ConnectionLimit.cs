@@ -7,23 +7,28 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>Gives every connection of a front end a place in a <see cref="ConnectionQueue"/>.</summary>
+/// <summary>
+/// Configures Kestrel to limit the number of client connections with a <see cref="ConnectionQueue"/>, and to limit each
+/// connection's socket send buffer.
+/// </summary>
 internal static class ConnectionLimit
 {
     /// <summary>
-    /// What the system holds of answers that a client does not read. By itself it takes some MB for each connection.
+    /// The size of each connection's socket send buffer, in bytes. It bounds the kernel memory that a client can occupy
+    /// by not reading; by default, the kernel allows several megabytes per connection.
     /// </summary>
     public const int SendBuffer = 64 << 10;
 
     /// <summary>
-    /// Connections that wait to be accepted. One that finds no place comes again after 1 s, then 3, 7 and 15: so there
-    /// has to be one for each that comes in a pause of the process.
+    /// The listen backlog: the maximum number of connections that wait to be accepted. It must cover all connections
+    /// that arrive while the process is paused, because a client that finds the backlog full retries only after 1, 3, 7
+    /// and 15 seconds.
     /// </summary>
     private const int Backlog = 4_096;
 
     /// <summary>
-    /// Has the web server accept connections through the queue. Requests find the <see cref="ConnectionQueue.Ticket"/>
-    /// of their connection among its features.
+    /// Replaces Kestrel's socket transport with one that admits each connection through <paramref name="queue"/>. The
+    /// connection's <see cref="ConnectionQueue.Ticket"/> is available to its requests as a feature.
     /// </summary>
     public static void AddConnectionLimit(this IServiceCollection services, ConnectionQueue queue)
     {
@@ -40,7 +45,10 @@ internal static class ConnectionLimit
             provider.GetRequiredService<TimeProvider>()));
     }
 
-    /// <summary>Gives the places of connections back when they end, or their clients do not read.</summary>
+    /// <summary>
+    /// Adds connection middleware that releases a connection's permit when the connection closes, and aborts
+    /// connections whose clients stop reading.
+    /// </summary>
     public static void GiveBackPlaces(this ListenOptions listen) => listen.Use(next => async connection =>
     {
         using ConnectionQueue.Ticket? ticket = connection.Features.Get<ConnectionQueue.Ticket>();
@@ -51,7 +59,7 @@ internal static class ConnectionLimit
         await output.CloseAsync();
     });
 
-    /// <summary>Changes how much the system holds for the connection of a request.</summary>
+    /// <summary>Sets the size of the socket send buffer for the connection of the current request, in bytes.</summary>
     public static void SetSendBuffer(HttpContext context, int bytes)
     {
         try
@@ -60,14 +68,14 @@ internal static class ConnectionLimit
         }
         catch (Exception fault) when (fault is SocketException or ObjectDisposedException)
         {
-            // The connection has ended.
+            // The connection is already closed, so its buffer size no longer matters.
         }
     }
 
     private static Socket Listen(EndPoint endpoint)
     {
         Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-        listener.SendBufferSize = SendBuffer;   // connections inherit it
+        listener.SendBufferSize = SendBuffer; // Accepted connections inherit this setting.
         return listener;
     }
 }

@@ -1,14 +1,16 @@
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// Limits the connections of a front end; one too many closes the one that has been idle longest.
+/// Limits the number of client connections. At the limit, a new connection evicts the connection that has been idle the
+/// longest.
 /// </summary>
 internal sealed class ConnectionQueue(int capacity)
 {
-    // A connection either *serves* a request or *waits* for the client, to send all of one or to read. Waiting
-    // connections are in a list, the longest waiting first. A connection beyond the capacity closes the first of the
-    // list: ten thousand silent clients only displace each other, and a client that sends its request at once is
-    // served. When no connection waits, all are being served, and the new one is refused.
+    // A connection is either active (the server is processing its request) or idle (the server is waiting for the
+    // client to send a complete request or to read the response). Idle connections are queued, with the longest idle
+    // first. At the limit, a new connection evicts the head of the queue. Ten thousand silent clients therefore only
+    // evict each other, while a client that sends its request promptly is served. If no connection is idle, the new
+    // connection is refused.
 
     private readonly Lock _lock = new();
     private readonly LinkedList<Ticket> _waiting = [];
@@ -16,18 +18,25 @@ internal sealed class ConnectionQueue(int capacity)
     private long _ended;
     private long _refused;
 
-    /// <summary>Open connections.</summary>
+    /// <summary>The number of open client connections.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>Connections that had been idle longest and were closed for a new one.</summary>
+    /// <summary>The total number of idle connections that were closed to admit a new connection.</summary>
     public long Ended => Interlocked.Read(ref _ended);
 
-    /// <summary>Connections that were refused because all others were being served.</summary>
+    /// <summary>
+    /// The total number of new connections that were refused because the limit was reached and no connection was idle.
+    /// </summary>
     public long Refused => Interlocked.Read(ref _refused);
 
-    /// <summary>Admits a connection, in the waiting state.</summary>
-    /// <param name="end">Closes the connection; called at most once, when another one needs its place.</param>
-    /// <returns>Its ticket, or null if it is refused.</returns>
+    /// <summary>
+    /// Admits a new connection, which starts out idle. If the limit has been reached, first evicts the connection that
+    /// has been idle the longest.
+    /// </summary>
+    /// <param name="end">
+    /// Closes the new connection. It is called at most once, if the connection is later evicted.
+    /// </param>
+    /// <returns>The connection's permit, or null if the limit has been reached and no connection is idle.</returns>
     public Ticket? Enter(Action end)
     {
         Ticket? victim = null;
@@ -63,7 +72,9 @@ internal sealed class ConnectionQueue(int capacity)
         _count--;
     }
 
-    /// <summary>One connection's place.</summary>
+    /// <summary>
+    /// The permit of one open connection, which also tracks whether the connection is active or idle.
+    /// </summary>
     internal sealed class Ticket : IDisposable
     {
         private readonly ConnectionQueue _queue;
@@ -81,7 +92,10 @@ internal sealed class ConnectionQueue(int capacity)
 
         internal bool IsInside { get; set; }
 
-        /// <summary>The request is complete: the connection is not closed until <see cref="Wait"/>.</summary>
+        /// <summary>
+        /// Marks the connection as active because a complete request has arrived. The connection cannot be evicted
+        /// until <see cref="Wait"/> is called.
+        /// </summary>
         public void Serve()
         {
             lock (_queue._lock)
@@ -90,7 +104,7 @@ internal sealed class ConnectionQueue(int capacity)
             }
         }
 
-        /// <summary>The request has been answered.</summary>
+        /// <summary>Marks the connection as idle, which makes it a candidate for eviction.</summary>
         public void Wait()
         {
             lock (_queue._lock)
@@ -102,7 +116,7 @@ internal sealed class ConnectionQueue(int capacity)
             }
         }
 
-        /// <summary>The connection is closed.</summary>
+        /// <summary>Releases the permit when the connection has closed.</summary>
         public void Dispose()
         {
             lock (_queue._lock)

@@ -4,13 +4,17 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>Has the web server check the time limits of its connections in small parts.</summary>
+/// <summary>
+/// Replaces Kestrel's connection heartbeat with one that spreads the timeout checks of all connections evenly over each
+/// second.
+/// </summary>
 /// <remarks>
-/// By itself it checks all of them together, once a second. When a thousand clients were too slow, it ends them at
-/// once, and all others wait 50 ms. Here each connection is still checked once a second, but the work is spread evenly.
+/// Kestrel checks all connections in one pass, once a second. When a thousand slow clients time out together, that pass
+/// closes them all and delays every other request by 50 ms. This class divides the connections into buckets and checks
+/// one bucket per timer tick, so each connection is still checked once a second.
 /// </remarks>
-/// <param name="time">The clock.</param>
-/// <param name="logger">Gets what goes wrong in a check.</param>
+/// <param name="time">The clock for the timer.</param>
+/// <param name="logger">Receives exceptions that a timeout check throws.</param>
 internal sealed partial class Heartbeats(TimeProvider time, ILogger<Heartbeats> logger) : IDisposable
 {
     private const int Parts = 50;
@@ -21,12 +25,14 @@ internal sealed partial class Heartbeats(TimeProvider time, ILogger<Heartbeats> 
         new ConcurrentDictionary<Heartbeat, bool>(concurrencyLevel: 1, capacity: 31))];
 
     private readonly Lock _lock = new();
-    private ITimer? _timer;   // while there are connections
+    private ITimer? _timer; // Runs only while there are connections.
     private int _count;
     private int _newest;
     private int _checked;
 
-    /// <summary>Checks the connections of an endpoint.</summary>
+    /// <summary>
+    /// Adds middleware to an endpoint so that its connections use this heartbeat instead of Kestrel's.
+    /// </summary>
     public void Use(ListenOptions listen) => listen.Use(next => async connection =>
     {
         using Heartbeat heartbeat = Begin();
@@ -34,7 +40,9 @@ internal sealed partial class Heartbeats(TimeProvider time, ILogger<Heartbeats> 
         await next(connection);
     });
 
-    /// <summary>A connection begins; it is checked until it is disposed.</summary>
+    /// <summary>
+    /// Registers a new connection. Its timeouts are checked once a second until the returned object is disposed.
+    /// </summary>
     public Heartbeat Begin()
     {
         lock (_lock)
@@ -66,15 +74,18 @@ internal sealed partial class Heartbeats(TimeProvider time, ILogger<Heartbeats> 
             }
             catch (Exception fault)
             {
-                LogFailed(logger, fault);   // it would end the process
+                LogFailed(logger, fault); // An unhandled exception in a timer callback would terminate the process.
             }
         }
     }
 
-    [LoggerMessage(1, LogLevel.Error, "The time limits of a connection could not be checked.")]
+    [LoggerMessage(1, LogLevel.Error, "Failed to check the timeouts of a client connection.")]
     private static partial void LogFailed(ILogger logger, Exception fault);
 
-    /// <summary>The checks of one connection.</summary>
+    /// <summary>
+    /// The heartbeat feature of one connection. It holds the timeout checks that Kestrel has registered for the
+    /// connection.
+    /// </summary>
     internal sealed class Heartbeat : IConnectionHeartbeatFeature, IDisposable
     {
         private readonly Heartbeats _all;
@@ -83,7 +94,8 @@ internal sealed partial class Heartbeats(TimeProvider time, ILogger<Heartbeats> 
 
         internal Heartbeat(Heartbeats all, ConcurrentDictionary<Heartbeat, bool> part)
         {
-            (_all, _part) = (all, part);
+            _all = all;
+            _part = part;
             part.TryAdd(this, true);
         }
 

@@ -3,11 +3,17 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>Accepts connections as long as the node runs, each with its <see cref="ConnectionQueue.Ticket"/>.</summary>
+/// <summary>
+/// A connection listener that acquires a <see cref="ConnectionQueue.Ticket"/> for each accepted connection, and closes
+/// connections that get none. It keeps accepting after errors.
+/// </summary>
 internal sealed partial class LimitedListener(
     IConnectionListener inner, ConnectionQueue queue, ILogger logger, TimeProvider time) : IConnectionListener
 {
-    /// <summary>For a failure that lasts, such as no memory.</summary>
+    /// <summary>
+    /// The delay before accepting again after an error. It prevents a busy loop when the error persists, such as when
+    /// memory is exhausted.
+    /// </summary>
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(100);
 
     public EndPoint EndPoint => inner.EndPoint;
@@ -25,7 +31,8 @@ internal sealed partial class LimitedListener(
             }
             catch (Exception fault) when (fault is not OperationCanceledException)
             {
-                // The web server would never accept a connection again.
+                // Log the error and retry. If the exception propagated, Kestrel would stop accepting connections for
+                // good.
                 LogFailed(logger, EndPoint, fault.Message);
                 await Task.Delay(RetryAfter, time, cancellationToken);
             }

@@ -3,15 +3,17 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>Applies a <see cref="ConnectionQueue"/> to the connections of a front end when they are accepted.</summary>
+/// <summary>
+/// Creates connection listeners that enforce the client connection limit at the moment each connection is accepted.
+/// </summary>
 /// <remarks>
-/// The next one is accepted only after another one was closed for it, if that was needed. So however many clients come
-/// at once, they never take more descriptors than the queue has places.
+/// If a connection has to be evicted, it is closed before the next one is accepted. However many clients connect at
+/// once, they therefore never use more file descriptors than the limit allows.
 /// </remarks>
-/// <param name="sockets">Listens and accepts.</param>
-/// <param name="queue">The places.</param>
-/// <param name="logger">Where it is logged that accepting has failed.</param>
-/// <param name="time">The clock.</param>
+/// <param name="sockets">The underlying socket transport, which listens and accepts connections.</param>
+/// <param name="queue">The limiter that grants each connection its permit.</param>
+/// <param name="logger">Receives errors that occur while accepting connections.</param>
+/// <param name="time">The clock for the delay after such an error.</param>
 internal sealed class LimitedListeners(
     IConnectionListenerFactory sockets, ConnectionQueue queue, ILogger logger, TimeProvider time)
     : IConnectionListenerFactory

@@ -5,31 +5,43 @@ using Microsoft.Extensions.Primitives;
 
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>Reads request bodies into memory, with a limit for each and a limit for all of them together.</summary>
+/// <summary>
+/// Reads HTTP request bodies into memory, enforcing a size limit per body and a memory budget for all in-flight bodies
+/// together.
+/// </summary>
 /// <remarks>
-/// Memory is allocated as bytes arrive, not as a client announces them: ten thousand clients that announce 64 MB and
-/// send ten bytes hold ten thousand small buffers. Small bodies are counted but always accepted, so that a few large
-/// ones that arrive slowly cannot lock out all others.
+/// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB
+/// and send ten bytes occupy only ten thousand small buffers. Small bodies count towards the budget but are always
+/// accepted, so that a few large, slow uploads cannot block all other requests.
 /// </remarks>
 internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvider time)
 {
     private const int FirstSize = 4 << 10;
 
-    /// <summary>Bytes that every connection may hold, even when the limit on all bodies is reached.</summary>
+    /// <summary>
+    /// A request body of up to this many bytes is always accepted, even when the memory budget for all bodies is
+    /// exhausted.
+    /// </summary>
     private const int SmallSize = 16 << 10;
 
-    /// <summary>Buffers of this size take longer to fill than a collection of the node's small heap.</summary>
+    /// <summary>
+    /// The size in bytes from which a discarded buffer counts towards a forced garbage collection. Receiving this much
+    /// data takes longer than collecting the node's small managed heap.
+    /// </summary>
     private const int LargeSize = 8 << 20;
 
     private long _reserved;
     private long _dropped;
 
-    /// <summary>Bytes of bodies in flight.</summary>
+    /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
     public long Reserved => Interlocked.Read(ref _reserved);
 
-    /// <summary>Reads the whole body and marks the request as being served.</summary>
+    /// <summary>
+    /// Reads the whole request body into memory, and then marks the connection as active so that it is not evicted.
+    /// </summary>
     /// <exception cref="BadHttpRequestException">
-    /// Too large, too slow, beyond the limit on all bodies, compressed, or in chunks that cannot be read.
+    /// The body is too large, arrives too slowly, exceeds the memory budget for all bodies, is compressed, or has
+    /// malformed chunks.
     /// </exception>
     public async ValueTask<RequestBody> ReadAsync(HttpContext context)
     {
@@ -54,7 +66,8 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
         }
         catch (IOException exception) when (exception is not (BadHttpRequestException or ConnectionResetException))
         {
-            // The web server throws it for some malformed chunks, such as a size above 2 GB.
+            // Kestrel throws a plain IOException for some malformed chunks, such as a chunk size above 2 GB. Report it
+            // as a bad request.
             body.Dispose();
             throw new BadHttpRequestException("The body cannot be read: one of its chunks is malformed.", exception);
         }
@@ -79,7 +92,11 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
 
     public void Release(int bytes) => Interlocked.Add(ref _reserved, -bytes);
 
-    /// <summary>A buffer is garbage now. Left alone, the collector lets several times the limit pile up.</summary>
+    /// <summary>
+    /// Records that a body buffer has been discarded, and forces a garbage collection once the discarded large buffers
+    /// add up to a quarter of the budget. The garbage collector would otherwise let several times the budget
+    /// accumulate.
+    /// </summary>
     public void Drop(int bytes)
     {
         if (bytes < LargeSize || Interlocked.Add(ref _dropped, bytes) < maxTotalBytes / 4) return;
@@ -98,7 +115,8 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
         }
         catch (Exception)
         {
-            // The request has just ended, and the web server throws the reason. In a timer that would end the process.
+            // The request has just completed, and Kestrel throws to say so. Ignore the exception, because it would
+            // terminate the process from a timer callback.
         }
     }
 
@@ -106,7 +124,7 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
     {
         PipeReader input = context.Request.BodyReader;
         long began = time.GetTimestamp();
-        ITimer? timer = null;   // most bodies come with their request, and need none
+        ITimer? timer = null; // Created on demand: most bodies arrive together with their headers and need no timeout.
         try
         {
             ReadResult read;
@@ -121,7 +139,7 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
                 }
 
                 read = await next;
-                if (read.IsCanceled) throw new BadHttpRequestException("The body came too slowly.", 408);
+                if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
                 Take(read.Buffer, context.Request, body);
                 input.AdvanceTo(read.Buffer.End);
             }
@@ -129,7 +147,8 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
         }
         finally
         {
-            // Waits for a callback that has begun: it would cancel the read of the connection's next request.
+            // Wait for any running timer callback, which could otherwise cancel a read of the next request on this
+            // connection.
             if (timer is not null) await timer.DisposeAsync();
         }
     }
@@ -146,13 +165,16 @@ internal sealed class RequestBodies(int maxBytes, long maxTotalBytes, TimeProvid
         }
     }
 
-    /// <summary>Makes room for more; there is at least another byte.</summary>
+    /// <summary>
+    /// Enlarges a full body buffer so that it can hold at least one more byte. Throws if that exceeds the size limit or
+    /// the memory budget.
+    /// </summary>
     private void Grow(HttpRequest request, RequestBody body)
     {
         int length = body.Bytes.Length;
         if (length == maxBytes) throw TooLarge();
 
-        // Double it, but not past the announced length or the limit.
+        // Double the buffer, but do not exceed the request's Content-Length or the size limit.
         long end = Math.Min(request.ContentLength ?? maxBytes, maxBytes);
         int size = (int)Math.Min(Math.Max(FirstSize, 2L * length), Math.Max(end, length + 1));
         if (!body.TryGrow(size))

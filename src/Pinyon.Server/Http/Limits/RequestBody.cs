@@ -1,6 +1,9 @@
 namespace Pinyon.Server.Http.Limits;
 
-/// <summary>A complete request body; disposing it releases its share of the limit on all bodies.</summary>
+/// <summary>
+/// An HTTP request body that is buffered in memory. Disposing it returns its bytes to the memory budget for all request
+/// bodies.
+/// </summary>
 internal sealed class RequestBody(RequestBodies bodies) : IDisposable
 {
     private byte[] _buffer = [];
@@ -8,12 +11,15 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
 
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
-    /// <summary>The buffer for the next bytes.</summary>
+    /// <summary>The unused part of the buffer, into which the next received bytes are copied.</summary>
     public Memory<byte> Free => _buffer.AsMemory(_length);
 
     public void Advance(int count) => _length += count;
 
-    /// <summary>Enlarges the buffer; false if that would exceed the limit on all bodies.</summary>
+    /// <summary>
+    /// Enlarges the buffer to <paramref name="size"/> bytes. Returns false if that would exceed the memory budget for
+    /// all request bodies.
+    /// </summary>
     public bool TryGrow(int size)
     {
         if (!bodies.TryReserve(size - _buffer.Length, _buffer.Length))
@@ -30,7 +36,8 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
     public void Dispose()
     {
         int size = _buffer.Length;
-        (_buffer, _length) = ([], 0);
+        _buffer = [];
+        _length = 0;
         bodies.Release(size);
         bodies.Drop(size);
     }

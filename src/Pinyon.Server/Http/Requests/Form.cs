@@ -3,20 +3,26 @@ using Field = System.ReadOnlyMemory<byte>?;
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Reads fields of a query or a form: <c>key=pine&amp;value=a+nut</c>.</summary>
+/// <summary>
+/// Parses URL-encoded fields, such as <c>key=pine&amp;value=a+nut</c>, from a query string or a form body.
+/// </summary>
 /// <remarks>
-/// The framework's reader makes strings of all fields and replaces what is not UTF-8, so different keys would become
-/// one. This one decodes only the wanted fields, to bytes and in place. As in Go's net/http, the first field of a name
-/// counts, and the body comes before the query.
+/// ASP.NET Core's form reader converts all fields to strings and replaces invalid UTF-8, which would make different
+/// keys equal. This parser decodes only the requested fields, to bytes and in place. As in Go's net/http, the first
+/// occurrence of a field is used, and the body takes precedence over the query string.
 /// </remarks>
 internal static class Form
 {
-    /// <summary>Far more than any dialect has; it bounds the time that a body of separators takes.</summary>
+    /// <summary>
+    /// The maximum number of fields in a form or query string. No API needs nearly as many; the limit bounds the time
+    /// spent on a body that consists only of separators.
+    /// </summary>
     public const int MaxFields = 1_000;
 
     private const string MediaType = "application/x-www-form-urlencoded";
 
-    /// <summary>Reads the field <c>key</c> of the query, or returns why it is no key.</summary>
+    /// <summary>Reads the cache key from the <c>key</c> parameter of the query string.</summary>
+    /// <returns>The error to send if the key is missing or invalid, or null on success.</returns>
     public static RequestFault? ReadKey(HttpRequest request, out CacheKey key)
     {
         key = default;
@@ -24,11 +30,14 @@ internal static class Form
         return Find(QueryOf(request), ["key"], fields) ?? KeyPath.ToKey(fields[0].GetValueOrDefault(), out key);
     }
 
-    /// <summary>Reads fields of the body and the query, or returns why they cannot be read.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="body">Its body, which is overwritten.</param>
-    /// <param name="names">The wanted fields.</param>
-    /// <param name="values">Their values in the same order; a missing one is empty.</param>
+    /// <summary>Reads the named fields from a request's form body and query string.</summary>
+    /// <param name="request">The HTTP request.</param>
+    /// <param name="body">The request body. It is decoded in place, and therefore overwritten.</param>
+    /// <param name="names">The names of the fields to read.</param>
+    /// <param name="values">
+    /// Receives the field values, in the order of <paramref name="names"/>. A missing field is empty.
+    /// </param>
+    /// <returns>The error to send if the body or query string is malformed, or null on success.</returns>
     public static RequestFault? Read(
         HttpRequest request, Memory<byte> body, ReadOnlySpan<string> names, out ReadOnlyMemory<byte>[] values)
     {

@@ -1,9 +1,12 @@
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Reads a group and a key from the end of a path: <c>{group}/{key}</c>.</summary>
+/// <summary>Parses the <c>{group}/{key}</c> suffix of a request path.</summary>
 internal static class GroupKeyPath
 {
-    /// <summary>Decodes both, or returns why the path names no group and key.</summary>
+    /// <summary>Decodes a <c>{group}/{key}</c> path, and looks up the group in <paramref name="keyspaces"/>.</summary>
+    /// <returns>
+    /// The error to send if the path is malformed, the key is invalid or the group does not exist; null on success.
+    /// </returns>
     public static RequestFault? Decode(
         ReadOnlySpan<char> path,
         IReadOnlyDictionary<string, Keyspace> keyspaces,
@@ -14,8 +17,8 @@ internal static class GroupKeyPath
         keyspace = null!;
         key = default;
         int slash = path.IndexOf('/');
-        if (slash <= 0 || slash == path.Length - 1
-            || KeyPath.Decode(path[..slash], out CacheKey group, plusIsSpace) is not null)
+        bool hasBothParts = slash > 0 && slash < path.Length - 1;
+        if (!hasBothParts || KeyPath.Decode(path[..slash], out CacheKey group, plusIsSpace) is not null)
         {
             return RequestFault.Bad("bad request: the path must end with {group}/{key}");
         }

@@ -3,15 +3,24 @@ using System.Text.Unicode;
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Reads a body that must be one JSON object, without building a document of it.</summary>
+/// <summary>
+/// Parses a request body that must consist of one JSON object, using a streaming reader instead of building a document.
+/// </summary>
 internal static class JsonBody
 {
     private const int MaxDepth = 64;
 
-    /// <summary>Reads from the start of the object to its end, or returns why it is refused.</summary>
+    /// <summary>
+    /// Reads the fields of a JSON object, with the reader positioned at the object's start. Returns the error to send
+    /// if the object is not acceptable, or null on success.
+    /// </summary>
     public delegate RequestFault? FieldReader<T>(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out T result);
 
-    /// <returns>Why the body is refused; null if there is a <paramref name="result"/>.</returns>
+    /// <summary>
+    /// Validates that <paramref name="json"/> is a single JSON object, and reads its fields with
+    /// <paramref name="fields"/>.
+    /// </summary>
+    /// <returns>The error to send if the body is invalid, or null if <paramref name="result"/> has been set.</returns>
     public static RequestFault? Read<T>(ReadOnlyMemory<byte> json, FieldReader<T> fields, out T result)
     {
         result = default!;
@@ -25,18 +34,22 @@ internal static class JsonBody
             }
 
             if (fields(ref reader, json, out result) is { } fault) return fault;
-            reader.Read();   // throws if anything follows the object
+            reader.Read(); // Throws if any data follows the object.
             return null;
         }
         catch (JsonException exception)
         {
-            (long? line, long? position) = (exception.LineNumber + 1, exception.BytePositionInLine + 1);
+            long? line = exception.LineNumber + 1;
+            long? position = exception.BytePositionInLine + 1;
             string orDeep = reader.CurrentDepth >= MaxDepth - 1 ? $", or nested deeper than {MaxDepth}" : "";
             return RequestFault.Bad($"The body is not JSON{orDeep}: line {line}, byte {position}.");
         }
     }
 
-    /// <summary>Gets the characters of a string token, without a copy if nothing in it is escaped.</summary>
+    /// <summary>
+    /// Gets the unescaped UTF-8 text of the current JSON string token, without copying if it contains no escapes.
+    /// Returns false if the string is not valid Unicode.
+    /// </summary>
     public static bool TryText(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out ReadOnlyMemory<byte> text)
     {
         int start = (int)reader.TokenStartIndex + 1;
@@ -54,7 +67,8 @@ internal static class JsonBody
         }
         catch (InvalidOperationException)
         {
-            // An escape such as \ud800 stands for half a character: valid JSON, but not text.
+            // The string contains an unpaired surrogate escape such as \ud800, which is valid JSON but not valid
+            // Unicode.
             return false;
         }
     }

@@ -4,15 +4,18 @@ using System.Text.Unicode;
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Reads paths and keys from the request target exactly as the client sent them.</summary>
+/// <summary>Extracts the path and the cache key from the raw request target, exactly as the client sent it.</summary>
 /// <remarks>
-/// The web server's own path has its dot segments removed and keeps <c>%2F</c> encoded, which would change some keys
-/// and make others equal. The raw target has every byte: <c>%XX</c> is a byte, and <c>+</c> is a plus unless the
-/// dialect escapes its paths like queries.
+/// Kestrel's decoded path has its dot segments removed and leaves <c>%2F</c> encoded, which would change some keys and
+/// make different keys equal. The raw target preserves every byte. Here <c>%XX</c> decodes to one byte, and <c>+</c> is
+/// a literal plus sign unless the API encodes its paths like query strings.
 /// </remarks>
 internal static class KeyPath
 {
-    /// <summary>Returns the path of a target up to the query, still encoded and without its first slash.</summary>
+    /// <summary>
+    /// Returns the path of a raw request target, without the leading slash and the query string. The path is still
+    /// percent-encoded.
+    /// </summary>
     public static ReadOnlySpan<char> Of(string rawTarget)
     {
         ReadOnlySpan<char> path = rawTarget;
@@ -20,7 +23,7 @@ internal static class KeyPath
         path = query < 0 ? path : path[..query];
         if (!path.StartsWith('/'))
         {
-            // The absolute form, http://host/path, which proxies send.
+            // The target is in absolute form (http://host/path), which proxies send. Strip the scheme and the host.
             int host = path.IndexOf("://");
             int slash = host < 0 ? -1 : path[(host + 3)..].IndexOf('/');
             path = slash < 0 ? [] : path[(host + 3 + slash)..];
@@ -29,7 +32,8 @@ internal static class KeyPath
         return path.IsEmpty ? path : path[1..];
     }
 
-    /// <summary>Decodes a path that is a key, or returns why it is none.</summary>
+    /// <summary>Percent-decodes a path into a cache key.</summary>
+    /// <returns>The error to send if the path is not a valid key, or null on success.</returns>
     public static RequestFault? Decode(ReadOnlySpan<char> path, out CacheKey key, bool plusIsSpace = false)
     {
         key = default;
@@ -46,7 +50,11 @@ internal static class KeyPath
             : BadEscape("The key");
     }
 
-    /// <summary>Makes a key of decoded bytes, or returns why they are none.</summary>
+    /// <summary>
+    /// Validates decoded bytes and creates a cache key from them. A key must be non-empty UTF-8 without NUL characters,
+    /// and within the length limit.
+    /// </summary>
+    /// <returns>The error to send if the bytes are not a valid key, or null on success.</returns>
     public static RequestFault? ToKey(ReadOnlyMemory<byte> bytes, out CacheKey key)
     {
         key = default;
@@ -65,7 +73,11 @@ internal static class KeyPath
     public static RequestFault BadEscape(string subject) =>
         RequestFault.Bad($"{subject} has a % without two hexadecimal digits; % itself is %25.");
 
-    /// <summary>Decodes in place: the result is the first <paramref name="length"/> bytes of the text.</summary>
+    /// <summary>
+    /// Percent-decodes <paramref name="text"/> in place. The decoded bytes are the first <paramref name="length"/>
+    /// bytes of the buffer.
+    /// </summary>
+    /// <returns>False if the text contains a malformed escape sequence.</returns>
     public static bool TryUnescape(Span<byte> text, bool plusIsSpace, out int length)
     {
         if (plusIsSpace) text.Replace((byte)'+', (byte)' ');

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>The reason why a request is refused: a status for programs and a sentence for people.</summary>
+/// <summary>
+/// Describes why an HTTP request failed, with the status code and the human-readable message to send to the client.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestFault(int Status, string Reason)
 {

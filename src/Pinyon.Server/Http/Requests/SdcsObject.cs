@@ -3,17 +3,21 @@ using Pair = System.Collections.Generic.KeyValuePair<Pinyon.CacheKey, Pinyon.Cac
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Reads the JSON object of an SDCS <c>POST</c> into keys and values.</summary>
+/// <summary>Parses the JSON object in the body of an SDCS <c>POST</c> request into cache keys and values.</summary>
 /// <remarks>
-/// A string value is stored as its characters, as clients of other dialects expect; every other value is stored as its
-/// JSON text and marked with <see cref="Keyspace.JsonFlag"/>.
+/// A JSON string is stored as its unescaped text, which is what clients of the other HTTP APIs expect to read. Any
+/// other JSON value is stored as JSON text and marked with <see cref="Keyspace.JsonFlag"/>.
 /// </remarks>
 internal static class SdcsObject
 {
-    /// <summary>The maximum of fields in one object: each takes some 200 bytes while the request is served.</summary>
+    /// <summary>
+    /// The maximum number of fields in one JSON object. Each field takes about 200 bytes of memory while the request is
+    /// processed.
+    /// </summary>
     public const int MaxFields = 100_000;
 
-    /// <returns>Why the object is refused; null if <paramref name="pairs"/> has all of its fields, in order.</returns>
+    /// <summary>Parses a JSON object into one key-value pair per field, in document order.</summary>
+    /// <returns>The error to send if the body is invalid, or null on success.</returns>
     public static RequestFault? Parse(ReadOnlyMemory<byte> json, out IReadOnlyList<Pair> pairs) =>
         JsonBody.Read(json, ReadPairs, out pairs);
 

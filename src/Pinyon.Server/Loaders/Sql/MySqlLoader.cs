@@ -3,10 +3,10 @@ using MySqlConnector;
 
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>Loads from MySQL and MariaDB.</summary>
+/// <summary>Loads values from a MySQL or MariaDB database with a SQL query.</summary>
 internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
 {
-    // The errors for a WITH that names fewer columns than its query has.
+    // The error codes that MySQL and MariaDB return when a WITH clause names fewer columns than its query returns.
     private const int ColumnsOfMySql = 1353;
     private const int ColumnsOfMariaDb = 4002;
 
@@ -28,7 +28,8 @@ internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
         await _pool.OpenConnectionAsync(cancellationToken);
 
-    // The driver reads a row whole, so the server cuts the value: after so many characters, of up to four bytes each.
+    // Truncate the value on the server, because the driver always reads a whole row into memory. LEFT counts
+    // characters, each of which can take up to four bytes.
     protected override DbCommand CommandFor(string key) => new MySqlCommand(
         $"WITH pinyon_query (v) AS {Source.Subquery} "
             + $"SELECT LEFT(v, {Source.MaxBytes + 1}) FROM pinyon_query LIMIT {MaxRows}")
@@ -36,7 +37,8 @@ internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
         Parameters = { new MySqlParameter("@key", key) },
     };
 
-    // Otherwise the driver writes the key into the text, with escapes that not every sql_mode understands.
+    // Use a server-side prepared statement. Otherwise the driver inlines the key into the SQL text, with escapes that
+    // are not valid in every sql_mode.
     protected override Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) =>
         command.PrepareAsync(cancellationToken);
 

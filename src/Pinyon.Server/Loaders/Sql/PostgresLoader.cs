@@ -4,7 +4,10 @@ using NpgsqlTypes;
 
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>Loads from PostgreSQL. Keys and values travel as text, so the server converts every type.</summary>
+/// <summary>
+/// Loads values from a PostgreSQL database with a SQL query. Keys and values are transferred as text, so the server
+/// performs the conversions for every column type.
+/// </summary>
 internal sealed class PostgresLoader : SqlLoader
 {
     private const uint ByteaType = 17;
@@ -26,7 +29,8 @@ internal sealed class PostgresLoader : SqlLoader
         settings.ApplicationName ??= "pinyon";
         if (settings.GssEncryptionMode == GssEncryptionMode.Prefer)
         {
-            settings.GssEncryptionMode = GssEncryptionMode.Disable;   // not built in: trying it costs a connection
+            // GSS support is not included in this build, and a failed attempt would waste a connection.
+            settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
         _pool = builder.EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
@@ -43,7 +47,8 @@ internal sealed class PostgresLoader : SqlLoader
         Parameters = { new NpgsqlParameter("key", NpgsqlDbType.Unknown) { Value = key } },
     };
 
-    // The length comes before the value, so one that is too large takes no memory. Binary is \x and two digits a byte.
+    // Check the value's length before reading it, so that an oversized value takes no memory. A bytea value arrives as
+    // \x followed by two hexadecimal digits per byte.
     protected override async ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
     {
         var reader = (NpgsqlDataReader)row;
@@ -53,8 +58,9 @@ internal sealed class PostgresLoader : SqlLoader
 
         byte[] text = new byte[value.Length];
         await value.ReadExactlyAsync(text, cancellationToken);
-        return !isBinary ? LoadResult.Found(text)
-            : text.AsSpan().StartsWith("\\x"u8) ? LoadResult.Found(Convert.FromHexString(text.AsSpan(2)))
+        if (!isBinary) return LoadResult.Found(text);
+        return text.AsSpan().StartsWith("\\x"u8)
+            ? LoadResult.Found(Convert.FromHexString(text.AsSpan(2)))
             : QueryFailed("binary values need bytea_output = hex");
     }
 
@@ -67,8 +73,9 @@ internal sealed class PostgresLoader : SqlLoader
         string code => $"it refuses the connection with SQLSTATE {code}",
     };
 
-    // A data error (class 22) in the parameter itself: the key is no value of the column's type, so no row has it.
-    // The context is in the server's language; that of a statement within a function has several lines.
+    // A data exception (SQLSTATE class 22) in parameter $1 means that the key is not a valid value of the column's
+    // type, so no row can match and the result is "not found". The error context is localized, so it is matched only by
+    // "$1" and by being a single line; the context of a statement inside a function has several lines.
     protected override LoadResult? ResultOf(Exception fault) => fault switch
     {
         PostgresException { SqlState: ['2', '2', ..], Where: { } where }

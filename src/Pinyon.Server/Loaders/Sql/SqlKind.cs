@@ -1,11 +1,11 @@
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>The databases that values can be loaded from.</summary>
+/// <summary>The database systems from which a cache group can load values.</summary>
 internal enum SqlKind
 {
     Sqlite,
     Postgres,
 
-    /// <summary>MySQL and MariaDB.</summary>
+    /// <summary>MySQL or MariaDB, which use the same driver.</summary>
     MySql,
 }

@@ -8,17 +8,20 @@ using System.Text.Unicode;
 
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>Loads values with a query; a class for each driver adds what differs.</summary>
+/// <summary>
+/// The base class of loaders that run a SQL query to load the value of a key. Each database driver has its own
+/// subclass.
+/// </summary>
 internal abstract class SqlLoader(SqlSource source) : IDisposable
 {
-    // Answer of the database       result
+    // The query's result set determines the result of a load:
     //
-    //   one row of one column      the value: binary as it is, anything else as text in UTF-8
-    //   no row, or NULL            not found
-    //   more rows or columns       the load fails: any choice among them would be cached as the truth
+    //   one row with one column       the value: binary data unchanged, any other type as UTF-8 text
+    //   no row, or NULL               not found
+    //   several rows or columns       the load fails, because picking one would cache an arbitrary value
     //
-    // The query runs as a subquery with a limit, because drivers read all rows before they reuse a connection. That
-    // also refuses statements that are no SELECT. The key is always a parameter.
+    // The query runs as a subquery with a row limit, because drivers read all remaining rows before they reuse a
+    // connection. This also rejects statements other than SELECT. The key is always passed as a parameter.
     protected const int MaxRows = 2;
     protected const int ConnectSeconds = 5;
     protected const int IdleSeconds = 60;
@@ -42,7 +45,8 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
         if (!Utf8.IsValid(key.Bytes.Span) || key.Bytes.Span.Contains((byte)0)) return LoadResult.NotFound;
         string text = Encoding.UTF8.GetString(key.Bytes.Span);
 
-        // The server may have closed every connection of the pool while it was idle, which only shows when it is used.
+        // Retry on a broken connection, once for each pooled connection. The database may have closed all idle
+        // connections, which is detected only when each one is used.
         for (int broken = 0; broken <= source.MaxConnections; broken++)
         {
             if (await TryLoadAsync(text, cancellationToken) is { } result) return result;
@@ -57,13 +61,22 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
 
     protected virtual Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Why the database refused a connection, without any text of the driver; null if it did not.</summary>
+    /// <summary>
+    /// Describes why the database refused a connection, without quoting the driver's message. Returns null if the
+    /// exception does not indicate a refusal.
+    /// </summary>
     protected abstract string? RefusalOf(Exception fault);
 
-    /// <summary>What an error of the query means; null: what its message says.</summary>
+    /// <summary>
+    /// Maps a driver-specific query error to a load result. Returns null if the error needs no special handling, in
+    /// which case the load fails with the exception's message.
+    /// </summary>
     protected abstract LoadResult? ResultOf(Exception fault);
 
-    /// <summary>Reads the column of the current row, which is not NULL.</summary>
+    /// <summary>
+    /// Reads the single, non-NULL column of the current row as the value. Returns a failed result if the value is too
+    /// large.
+    /// </summary>
     protected virtual ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
     {
         object value = row.GetValue(0);
@@ -75,7 +88,8 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
     protected static LoadResult QueryFailed(string message) => LoadResult.Failed(
         $"The query failed: {message[..Math.Min(message.Length, MaxMessage)].ReplaceLineEndings(" ").TrimEnd('.')}.");
 
-    /// <returns>Null if the connection broke.</returns>
+    /// <summary>Opens a connection and runs the query once.</summary>
+    /// <returns>The result of the load, or null if the connection broke and the load should be retried.</returns>
     private async Task<LoadResult?> TryLoadAsync(string key, CancellationToken cancellationToken)
     {
         DbConnection? connection = null;
@@ -106,7 +120,8 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
         LoadResult result = LoadResult.NotFound;
         int count = 0;
 
-        // To the end, whatever the result: disposing the reader would wait for the rest, and cannot be cancelled.
+        // Read all rows even if the result is already known. Otherwise, disposing the reader would wait for the
+        // remaining rows, and that wait cannot be cancelled.
         while (await rows.ReadAsync(cancellationToken))
         {
             if (++count == 1 && rows.FieldCount == 1 && !await rows.IsDBNullAsync(0, cancellationToken))
@@ -115,14 +130,15 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
             }
         }
 
-        // An interrupted function may return a value, as SLEEP of MySQL does.
+        // Discard the result if the load was cancelled. An interrupted SQL function can still return a value, as
+        // MySQL's SLEEP does.
         cancellationToken.ThrowIfCancellationRequested();
-        return rows.FieldCount != 1 ? ManyColumns
-            : count > 1 ? LoadResult.Failed("The query returned more than one row for the key.")
-            : result;
+        if (rows.FieldCount != 1) return ManyColumns;
+        return count > 1 ? LoadResult.Failed("The query returned more than one row for the key.") : result;
     }
 
-    // Never the driver's message: it names host, user or database, and after a lost semicolon the password is in them.
+    // Describes why a connection could not be opened. Never includes the driver's message: it names the host, user or
+    // database, and one of those contains the password if the connection string lacks a semicolon.
     private string ReasonOf(Exception fault) => fault.GetBaseException() switch
     {
         SocketException socket => $"it is not reachable ({socket.SocketErrorCode})",

@@ -1,25 +1,39 @@
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>A database, the query of a group, and its limits. Not a record, which would print the password.</summary>
+/// <summary>
+/// The settings of a cache group's SQL loader: the database connection, the query and the limits. This is not a record,
+/// because a record's <c>ToString</c> would print the password.
+/// </summary>
 internal sealed class SqlSource(SqlKind kind, string connection, string query, int maxBytes, GroupOptions group)
 {
-    /// <summary>The file of SQLite, its log and the log's index; or a connection and the one that cancels it.</summary>
+    /// <summary>
+    /// The maximum number of file descriptors that one load uses. SQLite opens the database, its write-ahead log and
+    /// the log's index; other databases use one connection for the query and one to cancel it.
+    /// </summary>
     public const int FilesPerLoad = 3;
 
-    /// <summary>The connection string, or the file of SQLite.</summary>
+    /// <summary>The connection string or, for SQLite, the path of the database file.</summary>
     public string Connection => connection;
 
-    /// <summary>The query in parentheses; it may end with a comment.</summary>
+    /// <summary>
+    /// The configured query enclosed in parentheses, for use as a subquery. A newline precedes the closing parenthesis
+    /// in case the query ends with a SQL comment.
+    /// </summary>
     public string Subquery => $"({query}\n)";
 
     public int MaxBytes => maxBytes;
 
     public int MaxConnections => group.MaxConcurrentLoads;
 
-    /// <summary>The time limit of the driver, for a server that does not even answer the cancellation.</summary>
+    /// <summary>
+    /// The driver's command timeout in seconds. It is slightly longer than the group's load timeout, and takes effect
+    /// only if the database does not even respond to cancellation.
+    /// </summary>
     public int TimeoutSeconds => (int)Math.Ceiling(group.LoadTimeout.TotalSeconds) + 1;
 
-    /// <summary>Makes the loader, which connects at its first load.</summary>
+    /// <summary>
+    /// Creates the loader for this kind of database. The loader does not connect until its first load.
+    /// </summary>
     public SqlLoader CreateLoader() => kind switch
     {
 #if !WITHOUT_SQL
@@ -31,7 +45,10 @@ internal sealed class SqlSource(SqlKind kind, string connection, string query, i
             "needs a database driver, and this build has none; use one made without -p:PinyonSql=false"),
     };
 
-    /// <summary>Why there can be no loader, as the end of a sentence about the group; null if there can.</summary>
+    /// <summary>
+    /// Checks that a loader can be created: the driver is available and accepts the connection string.
+    /// </summary>
+    /// <returns>Null on success, or an error message that is phrased to follow the group's name.</returns>
     public string? FindProblem()
     {
         try
@@ -45,7 +62,8 @@ internal sealed class SqlSource(SqlKind kind, string connection, string query, i
         }
         catch (Exception)
         {
-            // Drivers quote what they cannot parse, which may be a part of the password.
+            // Do not use the exception's message. Drivers quote the text that they cannot parse, which may be part of
+            // the password.
             return "has a connection string that the driver refuses; write "
                 + "Host=HOST;Port=PORT;Database=NAME;Username=USER;Password='PASSWORD'";
         }

@@ -5,16 +5,27 @@ using SQLitePCL;
 
 namespace Pinyon.Server.Loaders.Sql;
 
-/// <summary>Loads from a file of SQLite with the system's library. Every call blocks a thread of the group.</summary>
+/// <summary>
+/// Loads values from a SQLite database file, using the system's SQLite library. Each load blocks one of the group's
+/// dedicated load threads.
+/// </summary>
 internal sealed class SqliteLoader : SqlLoader
 {
-    /// <summary>How long a query waits for a writer's lock; this wait cannot be cancelled.</summary>
+    /// <summary>
+    /// How long a query waits for a writer to release its lock on the database, in seconds. This wait cannot be
+    /// cancelled.
+    /// </summary>
     private const int LockSeconds = 2;
 
-    /// <summary>Instructions of SQLite between two looks at the cancellation.</summary>
+    /// <summary>
+    /// The number of SQLite virtual machine instructions between two checks of the cancellation token.
+    /// </summary>
     private const int Instructions = 100;
 
-    /// <summary>SQLite's limit of lengths also applies to the key and the schema.</summary>
+    /// <summary>
+    /// The minimum for SQLite's length limit, in bytes. The limit follows the maximum value size, but must not be too
+    /// small because it also applies to the key and the schema.
+    /// </summary>
     private const int LeastLength = 1 << 20;
 
     private static readonly string[] Libraries = ["libsqlite3.so.0", "libsqlite3.dylib", "winsqlite3.dll"];
@@ -34,13 +45,14 @@ internal sealed class SqliteLoader : SqlLoader
         {
             DataSource = Path.GetFullPath(source.Connection),
             Mode = SqliteOpenMode.ReadOnly,
-            Pooling = false,   // a connection that stays open would go on reading a file that was replaced
+            // A pooled connection would keep reading the old file after the database file has been replaced.
+            Pooling = false,
         }.ConnectionString;
     }
 
     public override void Dispose()
     {
-        // No connection outlives its load.
+        // There is nothing to dispose, because each load opens and closes its own connection.
     }
 
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken)
@@ -49,7 +61,8 @@ internal sealed class SqliteLoader : SqlLoader
         await connection.OpenAsync(cancellationToken);
         raw.sqlite3_limit(connection.Handle, raw.SQLITE_LIMIT_LENGTH, Math.Max(Source.MaxBytes, LeastLength));
 
-        // The driver ignores cancellation once a query runs, and sqlite3_interrupt is lost if it comes just before.
+        // Use a progress handler for cancellation. The driver ignores the token once a query is running, and
+        // sqlite3_interrupt has no effect if it is called just before the query starts.
         raw.sqlite3_progress_handler(
             connection.Handle, Instructions, _ => cancellationToken.IsCancellationRequested ? 1 : 0, null);
         return connection;
@@ -66,7 +79,8 @@ internal sealed class SqliteLoader : SqlLoader
     protected override LoadResult? ResultOf(Exception fault) =>
         fault is SqliteException { SqliteErrorCode: raw.SQLITE_TOOBIG } ? TooLarge : null;
 
-    // The provider asks for libsqlite3.so, which only packages for developers have.
+    // Load the library explicitly by its versioned name. The provider looks for libsqlite3.so, which only development
+    // packages install.
     private static bool TryLoadLibrary()
     {
         nint library = 0;
