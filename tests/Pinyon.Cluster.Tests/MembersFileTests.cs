@@ -53,7 +53,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
 
         foreach (ServerNode node in cluster.Nodes)
         {
-            string line = await node.Process.LineAsync("stay as they are", TestContext.Current.CancellationToken);
+            string line = await node.Process.LineAsync("list is unchanged", TestContext.Current.CancellationToken);
             line.ShouldContain("not 'node1'");
             await cluster.SeesAsync(node, members: 3);
         }

@@ -33,7 +33,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
         counts.Connections.ShouldBeLessThanOrEqualTo(limit);
 
         // On a busy machine some connections exceed the time limit of a request's head and were closed for that.
-        counts.ConnectionsEnded.ShouldBeGreaterThan(0);
+        counts.ConnectionsEvicted.ShouldBeGreaterThan(0);
         counts.ConnectionsRefused.ShouldBe(0);
     }
 

@@ -31,7 +31,7 @@ public sealed class SqlGroupTests : IDisposable
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--groups", groups, "--request-timeout", "30s", "--log-level", "debug");
         ServerNode first = cluster.Nodes[0];
-        await first.Process.LineAsync("The group users cannot load now", Cancellation);
+        await first.Process.LineAsync("the database of group users failed", Cancellation);
         (await cluster.GetAsync(first, "_geecache/users/Ann")).IsSuccessStatusCode.ShouldBeFalse();
 
         await database.StartAsync();

@@ -11,7 +11,7 @@ public sealed class HealthProbeTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData("", "no answer in 3 s")]
+    [InlineData("", "no response in 3 s")]
     [InlineData("HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n", "503")]
     public async Task Probe_WithoutAGoodAnswer_SaysWhyAndFails(string answer, string reason)
     {

@@ -26,7 +26,8 @@ public sealed class OtherListTests
         await said;
         foreach (ServerNode node in new[] { one, two })
         {
-            (await client.GetStringAsync(new Uri(node.Http, "healthz"), cancellation)).ShouldContain(Sentence);
+            (await client.GetStringAsync(new Uri(node.Http, "healthz"), cancellation))
+                .ShouldContain("Other nodes have used a different member list for 10 s.");
         }
     }
 }

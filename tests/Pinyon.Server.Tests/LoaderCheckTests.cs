@@ -21,7 +21,7 @@ public sealed class LoaderCheckTests
 
         code.ShouldBe(ExitCodes.LoaderFailed);
         string[] lines = output.ToString().Split(Environment.NewLine);
-        lines[1].ShouldBe("FAILED  slow: No answer within 100ms (load-timeout).");
+        lines[1].ShouldBe("FAILED  slow: No response within 100ms (load-timeout).");
         lines[2].ShouldStartWith("FAILED  gone: The request to the origin failed: ");
         lines[3].ShouldBe("ok      files: The key 'a' has 3 bytes.");
     }

@@ -91,8 +91,8 @@ public sealed class ServerHostTests : IDisposable
 
         log.Lines.ShouldBe(!isWarned ? [] :
         [
-            $"Clients send their tokens to {address} unencrypted, and everyone on the way can use them. Give this node "
-                + "a certificate: --http-cert and --http-key.",
+            $"Clients send their tokens to {address} unencrypted, so anyone on the network path can steal them. "
+                + "Enable TLS with --http-cert and --http-key.",
         ]);
     }
 

@@ -21,7 +21,10 @@ public sealed class StrangersLogTests : IDisposable
         _lines.Texts.ShouldBe(["Critical: flood 1"]);
         _time.Advance(TimeSpan.FromMinutes(1));
         _lines.Texts.ShouldBe(
-            ["Critical: flood 1", "Critical: 28 more of these within a minute, the last one: flood 29"]);
+        [
+            "Critical: flood 1",
+            "Critical: Suppressed 28 similar messages in the last minute. The last one: flood 29",
+        ]);
 
         _time.Advance(TimeSpan.FromMinutes(1));
         Write(logger, LogLevel.Critical, 30);
@@ -52,7 +55,7 @@ public sealed class StrangersLogTests : IDisposable
 
         log.Dispose();
 
-        _lines.Texts[^1].ShouldBe("Warning: 1 more of these within a minute, the last one: flood 2");
+        _lines.Texts[^1].ShouldBe("Warning: Suppressed 1 similar messages in the last minute. The last one: flood 2");
     }
 
     private static void Write(ILogger logger, LogLevel level, int number, int id = 7) =>

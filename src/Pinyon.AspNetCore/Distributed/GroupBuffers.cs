@@ -84,7 +84,8 @@ internal static class GroupBuffers
         }
         catch (IOException fault)
         {
-            throw new CacheException(CacheFailure.BrokenAnswer, $"The transfer of the value was interrupted: {fault.Message}", fault);
+            throw new CacheException(
+                CacheFailure.BrokenAnswer, $"The transfer of the value was interrupted: {fault.Message}", fault);
         }
     }
 }

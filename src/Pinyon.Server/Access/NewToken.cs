@@ -13,7 +13,8 @@ namespace Pinyon.Server.Access;
 internal sealed record NewToken(string Line, string Note)
 {
     private const string Form =
-        "NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and admin, and none implies another";
+        "NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and admin, "
+        + "and none implies another";
 
     public static Parsed<NewToken> Make(string wanted)
     {

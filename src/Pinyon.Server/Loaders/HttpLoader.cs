@@ -78,7 +78,8 @@ internal sealed class HttpLoader : IDisposable
             {
                 HttpStatusCode.OK => Kept(await TakeAsync(response, cancellationToken), left),
                 HttpStatusCode.NotFound or HttpStatusCode.Gone => Kept(LoadResult.NotFound, left),
-                _ => LoadResult.Failed($"The origin responded with {(int)response.StatusCode} {response.ReasonPhrase}."),
+                _ => LoadResult.Failed(
+                    $"The origin responded with {(int)response.StatusCode} {response.ReasonPhrase}."),
             };
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError

@@ -35,7 +35,8 @@ internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider t
         inner.Dispose();
     }
 
-    [LoggerMessage(EventId = 1, Message = "Suppressed {Count} similar messages in the last minute. The last one: {Last}")]
+    [LoggerMessage(
+        EventId = 1, Message = "Suppressed {Count} similar messages in the last minute. The last one: {Last}")]
     private static partial void LogMore(ILogger logger, LogLevel level, long count, string last);
 
     private sealed class LimitedLogger(ILogger inner, TimeProvider time) : ILogger, IDisposable

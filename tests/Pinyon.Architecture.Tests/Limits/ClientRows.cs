@@ -11,7 +11,7 @@ internal static class ClientRows
             Bound = "{--max-connections}, or what the limit of open files leaves",
             Time = "{ServerHost.IdleTimeout} without a request, {ServerHost.HeadersTimeout} for a request's head",
             WhenFull = "The longest idle one is closed; if none is idle, the new one",
-            Shown = ["clients.connections", "clients.connectionsEnded", "clients.connectionsRefused"],
+            Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRefused"],
             Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndHarmNobody",
         },
         new()

@@ -71,7 +71,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
         await using ServiceProvider provider = services.BuildServiceProvider();
 
         Should.Throw<InvalidOperationException>(() => provider.GetService<IFusionCache>())
-            .Message.ShouldContain("call AddPinyon()");
+            .Message.ShouldContain("Call AddPinyon()");
     }
 
     public async ValueTask InitializeAsync()

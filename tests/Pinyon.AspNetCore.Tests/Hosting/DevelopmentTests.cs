@@ -52,7 +52,8 @@ public sealed class DevelopmentTests : IDisposable
 
         await app.StartAsync();
 
-        app.Log.Any(line => line.Contains($"Only the configuration names the group '{group}'")).ShouldBe(warns);
+        app.Log.Any(line => line.Contains($"The group '{group}' is defined in the configuration but not in code"))
+            .ShouldBe(warns);
     }
 
     [Theory]

@@ -72,7 +72,7 @@ public sealed class UseMembersTests
         [
             "UseGossip: 'nowhere' is not an address of the form HOST:PORT.",
             "UseStatic: 'a' is not a member of the form NAME=HOST:PORT.",
-            "UseCluster needs at least one address.",
+            "JoinAsLiteMember needs at least one address.",
             "Pinyon:Etcd needs the package Pinyon.Etcd, and a call of UseEtcd().",
             "Weight must be 1 unless members find each other by gossip or etcd: the others would not learn it.",
             "Seeds and Dns each say who the members are; give one.",

@@ -56,8 +56,11 @@ public sealed class HybridEventTests
             },
             pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
 
-        log.Where(line => line.Contains("with the key")).Select(line => line.Split('.')[0]).ShouldBe(
-            ["Error InvalidKey with the key 'a?long key'", "Warning HandlerFailed with the key 'a?long key'"]);
+        log.Where(line => line.Contains("for the key")).Select(line => line.Split('.')[0]).ShouldBe(
+        [
+            "Error HybridCache event InvalidKey for the key 'a?long key'",
+            "Warning HybridCache event HandlerFailed for the key 'a?long key'",
+        ]);
     }
 
     [Fact]

@@ -78,7 +78,7 @@ public sealed class DashboardTests(Chromium chromium)
         await Expect(page.Locator("#verdict")).ToHaveTextAsync("pine is not cached.");
 
         Signals.SendKill(node.Process.Id);
-        await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The node does not answer. Trying again.");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The node is not responding. Retrying.");
     }
 
     [Theory]
@@ -148,7 +148,7 @@ public sealed class DashboardTests(Chromium chromium)
 
         state.Length.ShouldBeInRange(6_000, 9_000);
         (state + await web.AskAsync(Pine)).ShouldNotContain("secret");
-        (await web.AskAsync("ui/api/key?group=default")).Text.ShouldBe("A key has 1 to 65535 bytes.\n");
+        (await web.AskAsync("ui/api/key?group=default")).Text.ShouldBe("A key must be 1 to 65535 bytes long.\n");
         (await web.AskAsync("ui/api/key?group=x&key=y")).Text.ShouldBe("There is no such group.\n");
         (await web.AskAsync($"{Pine}%ff%ed%a0%80")).Status.ShouldBe(HttpStatusCode.OK);
     }

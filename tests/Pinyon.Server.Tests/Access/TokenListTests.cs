@@ -32,7 +32,7 @@ public sealed class TokenListTests
     [InlineData($"a read {Hash} b")]
     public void Parse_LineOfAnotherForm_IsNamed(string line) =>
         Should.Throw<InvalidDataException>(() => Parse($"\n{line}\n")).Message
-            .ShouldBe("line 2 is not NAME RIGHTS HASH, as 'pinyon-server --new-token NAME:RIGHTS' prints it");
+            .ShouldBe("line 2 is not NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it");
 
     [Fact]
     public void Parse_MoreTokensThanAllowed_IsRefused()

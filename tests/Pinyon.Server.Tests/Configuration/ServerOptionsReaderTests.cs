@@ -261,7 +261,8 @@ public sealed class ServerOptionsReaderTests
         using var scene = new Scene();
 
         scene.FaultsOf("--new-token", wanted).ShouldHaveSingleItem()
-            .ShouldStartWith("--new-token takes NAME:RIGHTS, such as shop:read,write; the rights are read, write and ");
+            .ShouldStartWith(
+                "--new-token takes NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and ");
     }
 
     [Fact]

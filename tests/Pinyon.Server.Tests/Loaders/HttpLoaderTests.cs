@@ -150,9 +150,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(500, "The origin answered 500 Internal Server Error.")]
-    [InlineData(204, "The origin answered 204 No Content.")]
-    [InlineData(401, "The origin answered 401 Unauthorized.")]
+    [InlineData(500, "The origin responded with 500 Internal Server Error.")]
+    [InlineData(204, "The origin responded with 204 No Content.")]
+    [InlineData(401, "The origin responded with 401 Unauthorized.")]
     public async Task Load_OtherStatus_FailsWithIt(int status, string message)
     {
         _answer = context =>
@@ -181,7 +181,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
         LoadResult result = await LoadAsync("k");
 
         result.Kind.ShouldBe(LoadKind.Failed);
-        result.Message.ShouldBe("The origin's answer has more than 100 bytes.");
+        result.Message.ShouldBe("The origin's response has more than 100 bytes.");
     }
 
     [Fact]
@@ -195,7 +195,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
             }
         };
 
-        (await LoadAsync("k")).Message.ShouldBe("The origin's answer has more than 100 bytes.");
+        (await LoadAsync("k")).Message.ShouldBe("The origin's response has more than 100 bytes.");
     }
 
     [Fact]

@@ -97,9 +97,11 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         using SqlLoader loader = await LoaderAsync(kind, query);
 
         (await TextAsync(loader, "101"))
-            .ShouldBe("Failed: The query's value has more than 100 bytes (max-value-size).");
+            .ShouldBe(
+            "Failed: The query's value has more than 100 bytes (max-value-size).");
         (await TextAsync(loader, "5000000"))
-            .ShouldBe("Failed: The query's value has more than 100 bytes (max-value-size).");
+            .ShouldBe(
+            "Failed: The query's value has more than 100 bytes (max-value-size).");
         (await TextAsync(loader, "100")).Length.ShouldBe(100);
     }
 

@@ -91,7 +91,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A, B]);
         _log.Lines.ShouldBe([.. Enumerable.Repeat(
-            $"Warning: --members-file names {File}, which does not exist. The members stay as they are.", 2)]);
+            $"Warning: --members-file names {File}, which does not exist. "
+                + "The member list is unchanged until the file is fixed.", 2)]);
     }
 
     [Fact]
@@ -164,7 +165,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         source.Current.Members.ShouldBe([A, B]);
         _log.Lines.ShouldBe([
             $"Warning: --members-file names {File}, whose last line has no end: it may be half of a line, so end it "
-                + "with a newline. The members stay as they are.",
+                + "with a newline. The member list is unchanged until the file is fixed.",
         ]);
     }
 
@@ -183,7 +184,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A]);
         _log.Lines[0].ShouldBe($"Warning: --members-file names {File}, which cannot be read: it is no file, but a pipe "
-            + "or a device. The members stay as they are.");
+            + "or a device. The member list is unchanged until the file is fixed.");
     }
 
     public void Dispose()

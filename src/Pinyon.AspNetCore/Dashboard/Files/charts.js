@@ -1,4 +1,4 @@
-// Draws the traffic and hit ratio charts. The node reports only totals, so this module computes rates and their history.
+// Draws the traffic and hit ratio charts. The node reports only totals, so rates and history are computed here.
 
 import { isUp } from "./ring.js";
 import { byId, duration, percent, rate, shape, short, show, sum } from "./view.js";

@@ -94,7 +94,7 @@ public sealed class SmallFileTests : IDisposable
     {
         using Socket socket = OddFiles.MakeSocket(Path);
 
-        (await ReadAsync(Path)).Problems.ShouldBe(["cannot be read: it is no file, but a socket or a device"]);
+        (await ReadAsync(Path)).Problems.ShouldBe(["cannot be read: it is a socket or a device, not a file"]);
     }
 
     [Fact]
