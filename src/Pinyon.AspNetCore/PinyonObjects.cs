@@ -173,6 +173,9 @@ public static class PinyonObjects
     private static Group GroupOf(IServiceProvider services, PinyonBuilder builder, string name) =>
         services.GetRequiredKeyedService<PinyonNode>(builder.Key).Group(name);
 
+    /// <summary>
+    /// Adapts a typed loader to <see cref="IGroupLoader"/> by serializing the object that it returns.
+    /// </summary>
     private sealed class SerializingLoader<T, TLoader>(TLoader loader, ValueCodecs codecs) : IGroupLoader
         where T : class
         where TLoader : ITypedLoader<T>

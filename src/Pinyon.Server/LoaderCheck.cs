@@ -98,5 +98,6 @@ internal sealed partial class LoaderCheck(
             + "tries again. {Reason}")]
     private static partial void LogFails(ILogger logger, string group, string reason);
 
+    /// <summary>The result of testing one group's loader, with a message for the operator.</summary>
     private sealed record Outcome(string Group, bool Works, string Text);
 }

@@ -27,6 +27,7 @@ internal static partial class OpenFileLimit
     [LibraryImport("libc", EntryPoint = "setrlimit")]
     private static partial int SetLimit(int resource, in Limits limits);
 
+    /// <summary>The native <c>struct rlimit</c>, with the soft and hard limits of a resource.</summary>
     [StructLayout(LayoutKind.Sequential)]
     private struct Limits
     {

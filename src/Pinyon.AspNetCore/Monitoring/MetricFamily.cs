@@ -92,6 +92,9 @@ internal sealed class MetricFamily
         }
     }
 
+    /// <summary>
+    /// Compares label sets element by element. Also accepts a span, so that a lookup does not allocate.
+    /// </summary>
     private sealed class TagsComparer : IEqualityComparer<Tag[]>, IAlternateEqualityComparer<ReadOnlySpan<Tag>, Tag[]>
     {
         public Tag[] Create(ReadOnlySpan<Tag> alternate) => [.. alternate];

@@ -90,6 +90,7 @@ internal static partial class LinuxFile
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int StatNative(int directory, string path, int flags, uint mask, Span<byte> fields);
 
+    /// <summary>Identifies a file independently of its path.</summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct FileId(ulong Inode, ulong Device);
 }

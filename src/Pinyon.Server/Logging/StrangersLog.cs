@@ -39,6 +39,7 @@ internal sealed partial class StrangersLog(ILoggerProvider inner, TimeProvider t
         EventId = 1, Message = "Suppressed {Count} similar messages in the last minute. The last one: {Last}")]
     private static partial void LogMore(ILogger logger, LogLevel level, long count, string last);
 
+    /// <summary>Applies the rate limit to the warnings and errors of one log category.</summary>
     private sealed class LimitedLogger(ILogger inner, TimeProvider time) : ILogger, IDisposable
     {
         private readonly Lock _lock = new();
