@@ -62,7 +62,7 @@ public sealed class PinyonBuilder
     /// <param name="name">
     /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
     /// </param>
-    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <param name="configure">Modifies the group's options.</param>
     /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder AddGroup(string name, Action<GroupOptions>? configure = null)
     {
@@ -79,7 +79,7 @@ public sealed class PinyonBuilder
     /// <param name="name">
     /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
     /// </param>
-    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <param name="configure">Modifies the group's options.</param>
     /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder AddGroup<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(

@@ -25,6 +25,7 @@ public static class PinyonObjects
     /// <param name="configure">Modifies the cache's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
+    /// The cache can also be injected as <see cref="PinyonHybridCache"/>, which has additional operations.
     /// This replaces any <see cref="HybridCache"/> that was registered earlier, and ignores that cache's options. For a
     /// keyed node, the cache is registered under the node's service key.
     /// </remarks>
@@ -70,7 +71,7 @@ public static class PinyonObjects
     /// <typeparam name="T">The type of the cached objects.</typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="name">The group's name.</param>
-    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <param name="configure">Modifies the group's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<T>(
         this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
@@ -95,7 +96,7 @@ public static class PinyonObjects
     /// </typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="name">The group's name, which is also the service key of the <see cref="TypedGroup{T}"/>.</param>
-    /// <param name="configure">Receives the group's current options and returns the modified options.</param>
+    /// <param name="configure">Modifies the group's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<
         T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
