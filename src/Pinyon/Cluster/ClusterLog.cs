@@ -5,7 +5,7 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Logs what becomes of the members: which there are, and which can be reached.</summary>
+/// <summary>Logs when members join or leave the cluster, and when they become reachable or unreachable.</summary>
 internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserver
 {
     public void Opened(MemberLink link, PeerHello hello) =>
@@ -14,8 +14,10 @@ internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserve
     public void Down(MemberLink link, PeerException reason)
     {
         if (link.IsLeaving || node.IsLeaving) return;
-        (string name, string address) = (link.Member.Name, link.Member.Address.ToString());
-        string asked = $"{name} ({address}) ";   // what messages of connections begin with
+        string name = link.Member.Name;
+        string address = link.Member.Address.ToString();
+        // Connection errors start with the member's name and address, which the log line already contains.
+        string asked = $"{name} ({address}) ";
         string words = reason.Message.StartsWith(asked, StringComparison.Ordinal)
             ? reason.Message[asked.Length..]
             : $"cannot be reached: {reason.Message}";
@@ -26,7 +28,7 @@ internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserve
     {
         if (!node.Logger.IsEnabled(LogLevel.Information)) return;
 
-        // A member that has restarted is new, but its name is not gone.
+        // A restarted member is logged as joined. Departures are compared by name, so it is not also logged as gone.
         string came = Names(Others(after).Except(Others(before)));
         string left = Names(Others(before).ExceptBy(Others(after).Select(NameOf), NameOf, StringComparer.Ordinal));
         if (came.Length > 0) NodeLog.MembersCame(node.Logger, after.Members.Length, after.Ring, came);
@@ -36,7 +38,7 @@ internal sealed class ClusterLog(NodeContext node) : ILinkObserver, IViewObserve
     private static string NameOf(Member member) => member.Name;
 
     private static string Names(IEnumerable<Member> members) =>
-        string.Join(", ", members.Select(member => member.Weight > 0 ? member.Name : $"{member.Name} (owns nothing)"));
+        string.Join(", ", members.Select(member => member.Weight > 0 ? member.Name : $"{member.Name} (lite member)"));
 
     private static IEnumerable<Member> Others(ClusterView view) => view.Members
         .Where(member => member.Name != view.Self.Name)

@@ -5,21 +5,39 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Immutable: who owns what at one moment, as this node sees it, and the links to the others.</summary>
+/// <summary>
+/// An immutable snapshot of the cluster as this node sees it: the members, the owner of each slot, and the links to the
+/// other members.
+/// </summary>
+/// <remarks>
+/// <para>
+/// Each slot has a preference list, which ranks the members. Rank 0 is the assigned owner. The following ranks store
+/// the replicas, and serve as fallback nodes while the members before them are unreachable.
+/// </para>
+/// <para>
+/// The member that serves a slot now is its current owner. It differs from the assigned owner until the slot has been
+/// migrated (see <see cref="SlotStates"/>). Only the reachability of the links changes during a view's life.
+/// </para>
+/// </remarks>
 internal sealed class ClusterView
 {
-    /// <summary>How many members stand in for an owner, one after the other (R6).</summary>
+    /// <summary>
+    /// The maximum number of fallback nodes that are tried, in order, when a slot's owner is unreachable.
+    /// </summary>
     public const int MostStandIns = 3;
 
     private readonly MembershipSnapshot _owners;
     private readonly ImmutableArray<MemberLink?> _links;
     private readonly int _self;
 
-    /// <param name="self">This node, also if the snapshot does not name it any more: then it shall own nothing.</param>
-    /// <param name="slots">The table of those members that own slots.</param>
-    /// <param name="links">A link for each of them, in their order; null for this node itself.</param>
-    /// <param name="guests">Links to the members that own no slots.</param>
-    /// <param name="states">What this node is to each slot.</param>
+    /// <summary>Creates a view from a slot table and the links to the other members.</summary>
+    /// <param name="self">This node. If the membership no longer lists this node, no slots are assigned to it.</param>
+    /// <param name="slots">The slot table, which assigns each slot to a member.</param>
+    /// <param name="links">
+    /// One link for each member of the slot table, in the table's order. The entry for this node is null.
+    /// </param>
+    /// <param name="guests">The links to the lite members, which own no slots.</param>
+    /// <param name="states">The state of each slot on this node.</param>
     public ClusterView(
         Member self,
         SlotTable slots,
@@ -41,85 +59,115 @@ internal sealed class ClusterView
 
     public SlotTable Slots { get; }
 
-    /// <summary>What this node is to each slot.</summary>
+    /// <summary>
+    /// The state of each slot on this node: served here, being imported, recently migrated, or remote.
+    /// </summary>
     public SlotStates States { get; }
 
-    /// <summary>Null if the list of members never changes.</summary>
+    /// <summary>
+    /// Delays serving another member's slot until membership has had time to converge. Null if the member list is
+    /// static.
+    /// </summary>
     public NewsWait? News { get; init; }
 
-    /// <summary>Fingerprint of the slot table; members with the same one agree on every owner (R1).</summary>
+    /// <summary>
+    /// The ring checksum, a hash of the slot table. Members with the same checksum agree on the assigned owner of every
+    /// slot.
+    /// </summary>
     public ulong Ring => Slots.Fingerprint;
 
-    /// <summary>The members that own slots, sorted by name.</summary>
+    /// <summary>The members that own slots, sorted by name. Lite members are not included.</summary>
     public ImmutableArray<Member> Members => _owners.Members;
 
-    /// <summary>The links to all other members.</summary>
+    /// <summary>The links to all other members, including lite members.</summary>
     public ImmutableArray<MemberLink> Links { get; }
 
-    /// <summary>The links to members that own no slots; they may have hot copies.</summary>
+    /// <summary>The links to the lite members, which own no slots but may have near-cache entries.</summary>
     public ImmutableArray<MemberLink> Guests { get; }
 
-    /// <summary>The slots that this node answers for, and has all of.</summary>
+    /// <summary>The slots that this node currently serves, and for which it has all entries.</summary>
     public SlotSet Mine => States.In(SlotState.Held);
 
-    /// <summary>The slots that this node shall own, by the table.</summary>
+    /// <summary>
+    /// The slots that the slot table assigns to this node. Some of them may not have been imported yet.
+    /// </summary>
     public SlotSet Owned => Slots.At(_self, rank: 0);
 
-    /// <summary>How many links are in a state.</summary>
+    /// <summary>Returns the number of links that are in the given state.</summary>
     public int Count(LinkState state) => Links.Count(link => link.State == state);
 
-    /// <summary>Whether this node answers for a slot, and has all of it.</summary>
+    /// <summary>
+    /// Returns true if this node currently serves the slot, which implies that it has all of the slot's entries.
+    /// </summary>
     public bool IsMine(int slot) => States.IsHeld(slot);
 
-    /// <summary>Whether what this node answers for a slot may lack what its owner has.</summary>
+    /// <summary>
+    /// Returns true if this node's entries for the slot may be incomplete or stale, because this node is not the slot's
+    /// current owner or because the assigned owner is unreachable.
+    /// </summary>
     public bool IsInPlaceOfOwner(int slot) => !IsMine(slot) || LinkToOwner(slot) is { State: LinkState.Down };
 
-    /// <summary>Is it mine? The question that every request for an owner has to pass here (R1).</summary>
-    /// <param name="slot">The slot.</param>
-    /// <param name="header">Says whether it is answered whatever this node believes, or in place of the owner.</param>
-    /// <param name="moved">The answer, if it is not this node's.</param>
+    /// <summary>
+    /// Returns true if a request for the slot must be redirected to another member instead of being served here. Every
+    /// request that is addressed to a slot's owner passes this check.
+    /// </summary>
+    /// <param name="slot">The slot of the requested key.</param>
+    /// <param name="header">
+    /// The request header, which states whether the request was already redirected once, and whether it addresses this
+    /// node as a fallback node.
+    /// </param>
+    /// <param name="moved">
+    /// The <c>moved</c> reply, which names the member to contact. Set only if the method returns true.
+    /// </param>
     public bool IsMoved(int slot, in PeerHeader header, out PeerResult moved)
     {
-        // A member that leaves names this node before its last writes and the slot are here.
-        bool isMoved = !IsMine(slot) && (!StandsIn(slot, header.StandIn) || RankOfLaterHolder(slot, header) > 0)
-            && (!header.Final || States[slot] is not SlotState.Others
-                || Follows(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })
-                || News?.Defers() is true);
+        bool isMoved = !IsMine(slot) && !AcceptsAsFallback(slot, header) && !AcceptsAsLastHop(slot, header);
         moved = isMoved ? MovedOf(slot, header) : default;
         return isMoved;
     }
 
-    /// <summary>The member that shall own a slot, by the table.</summary>
+    /// <summary>Returns the member to which the slot table assigns the slot.</summary>
     public Member OwnerOf(int slot) => Members[Slots.OwnerOf(slot)];
 
-    /// <summary>Whether this node shall own a slot, by the table.</summary>
+    /// <summary>Returns true if the slot table assigns the slot to this node.</summary>
     public bool IsOwner(int slot) => Slots.OwnerOf(slot) == _self;
 
-    /// <summary>The slots that another member shall own, by the table.</summary>
+    /// <summary>Returns the slots that the slot table assigns to the member behind <paramref name="link"/>.</summary>
     public SlotSet OwnedBy(MemberLink link) => Slots.At(_links.IndexOf(link), rank: 0);
 
-    /// <summary>The slots whose owners are down.</summary>
+    /// <summary>The slots whose assigned owners are unreachable.</summary>
     public SlotSet Lost => Links
         .Where(link => link.State is LinkState.Down)
         .Aggregate(SlotSet.Empty, (lost, link) => lost | OwnedBy(link));
 
-    /// <summary>The member that answers for a slot, as far as this node knows.</summary>
+    /// <summary>
+    /// Returns the member that currently serves the slot, as far as this node knows. During a migration it differs from
+    /// the assigned owner.
+    /// </summary>
     public Member HolderOf(int slot) => IsMine(slot) ? Self : States.HolderOf(slot) ?? OwnerOf(slot);
 
-    /// <summary>The link to a slot's owner; null if that is this node.</summary>
+    /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
     public MemberLink? LinkToOwner(int slot) => _links[Slots.OwnerOf(slot)];
 
-    /// <summary>Who answers for a slot: its holder, or while that is down the next member that is not (R6).</summary>
-    /// <param name="slot">The slot.</param>
-    /// <param name="link">The link to the member; null if it is this node.</param>
-    /// <returns>Its place in the slot's order; 0 if it is the holder, or all are down.</returns>
+    /// <summary>
+    /// Chooses the member to which a request for the slot is sent: the current owner or, if that member is unreachable,
+    /// the first reachable fallback node in the slot's preference list.
+    /// </summary>
+    /// <param name="slot">The slot of the requested key.</param>
+    /// <param name="link">The link to the chosen member, or null if this node is chosen.</param>
+    /// <returns>
+    /// The fallback node's rank in the preference list, or 0 if the owner is chosen. The owner is also chosen when all
+    /// fallback nodes are unreachable.
+    /// </returns>
     public int RankToAsk(int slot, out MemberLink? link)
     {
         link = null;
         if (IsMine(slot)) return 0;
         MemberLink? holder = States.HolderOf(slot) is { } known ? Find(known.Name) : LinkToOwner(slot);
         if (holder is { State: LinkState.Down } && LinkToOwner(slot) is { CanTake: true } owner) holder = owner;
-        bool isAwaited = IsOwner(slot) && holder is { State: LinkState.Down };   // it is this node's in a moment
+        // If the slot is assigned to this node and its current owner is unreachable, this node is about to take the
+        // slot over.
+        bool isAwaited = IsOwner(slot) && holder is { State: LinkState.Down };
         link = isAwaited ? null : holder;
         if (link is not { State: LinkState.Down }) return 0;
         for (int rank = 1; rank <= MostStandIns && rank < Members.Length; rank++)
@@ -132,10 +180,16 @@ internal sealed class ClusterView
         return 0;
     }
 
-    /// <summary>The link to the member at a place in a slot's order; null if it is this node.</summary>
+    /// <summary>
+    /// Returns the link to the member at <paramref name="rank"/> in the slot's preference list, or null if that member
+    /// is this node.
+    /// </summary>
     public MemberLink? LinkAt(int slot, int rank) => _links[Slots.MemberAt(slot, rank)];
 
-    /// <summary>The links to the first members in a slot's order, up to this node or to that many.</summary>
+    /// <summary>
+    /// Returns the links to the members that precede this node in the slot's preference list, at most
+    /// <paramref name="rank"/> of them.
+    /// </summary>
     public IEnumerable<MemberLink> LinksBefore(int slot, int rank = MostStandIns)
     {
         for (int before = 0; before < rank && before < Members.Length; before++)
@@ -145,11 +199,17 @@ internal sealed class ClusterView
         }
     }
 
-    /// <summary>Whether this node has a place behind the owner in a slot's order.</summary>
+    /// <summary>
+    /// Returns true if this node is the slot's fallback node at <paramref name="rank"/> of the preference list. Rank 0,
+    /// the owner, is never a fallback node.
+    /// </summary>
     public bool StandsIn(int slot, int rank) =>
         rank is > 0 and <= MostStandIns && _self >= 0 && Slots.MemberAt(slot, rank) == _self;
 
-    /// <summary>Whether this node holds a slot or shall, or is one of its first further members (R9).</summary>
+    /// <summary>
+    /// Returns true if this node should store the slot's entries: it serves the slot, is importing it, has just
+    /// migrated it, or is one of its first <paramref name="replicas"/> replicas.
+    /// </summary>
     public bool Keeps(int slot, int replicas)
     {
         if (States[slot] is not SlotState.Others || IsOwner(slot)) return true;
@@ -161,10 +221,14 @@ internal sealed class ClusterView
         return false;
     }
 
-    /// <summary>The slots that this node <see cref="Keeps"/>.</summary>
+    /// <summary>
+    /// Returns the slots whose entries this node should store, as owner or as replica. See <see cref="Keeps"/>.
+    /// </summary>
     public SlotSet Kept(int replicas) => (SlotSet.All - States.In(SlotState.Others)) | Owned | Replicated(replicas);
 
-    /// <summary>The slots of which this node is one of the first further members.</summary>
+    /// <summary>
+    /// Returns the slots for which this node is a replica, given a replica count of <paramref name="replicas"/>.
+    /// </summary>
     public SlotSet Replicated(int replicas)
     {
         SlotSet kept = SlotSet.Empty;
@@ -172,15 +236,22 @@ internal sealed class ClusterView
         return kept;
     }
 
-    /// <summary>Whether a member that leaves may be bringing a slot to this node.</summary>
+    /// <summary>
+    /// Returns true if a leaving member precedes this node in the slot's preference list, and may therefore be
+    /// migrating the slot to this node.
+    /// </summary>
     public bool IsBroughtBack(int slot) => Follows(slot, static link => link.IsLeaving);
 
-    /// <summary>Those of some slots for which <see cref="IsBroughtBack"/> does not hold.</summary>
+    /// <summary>
+    /// Returns <paramref name="slots"/> without the slots that a leaving member may be migrating to this node.
+    /// </summary>
     public SlotSet NotBroughtBack(SlotSet slots) =>
         Links.Any(static link => link.IsLeaving) ? slots.Where(slot => !IsBroughtBack(slot)) : slots;
 
-    /// <summary>Whether a condition holds for one of <see cref="LinksBefore"/>. Allocates nothing: it is asked for
-    /// thousands of slots at a change.</summary>
+    /// <summary>
+    /// Returns true if any member that precedes this node in the slot's preference list satisfies
+    /// <paramref name="condition"/>. Does not allocate, because a view change calls it for thousands of slots.
+    /// </summary>
     public bool Follows(int slot, Func<MemberLink, bool> condition)
     {
         for (int rank = 0; rank < MostStandIns && rank < Members.Length && LinkAt(slot, rank) is { } link; rank++)
@@ -191,8 +262,10 @@ internal sealed class ClusterView
         return false;
     }
 
-    /// <summary>The links to the members besides this node that keep a slot's entries, in the slot's order
-    /// (R9).</summary>
+    /// <summary>
+    /// Returns the links to the first <paramref name="count"/> members of the slot's preference list, skipping this
+    /// node. These members receive the writes that this node replicates.
+    /// </summary>
     public List<MemberLink> OthersOf(int slot, int count)
     {
         List<MemberLink> others = [];
@@ -204,12 +277,17 @@ internal sealed class ClusterView
         return others;
     }
 
-    /// <summary>The slots for which a member is one of <see cref="OthersOf"/>.</summary>
+    /// <summary>
+    /// Returns the slots whose writes this node would replicate to the member behind <paramref name="link"/>, given
+    /// <paramref name="count"/> replicas. This is the inverse of <see cref="OthersOf"/>.
+    /// </summary>
     public SlotSet KeptBy(MemberLink link, int count)
     {
-        // It is one of the first, or comes next where this node is one of them.
+        // The member is a replication target if it is among the first `count` ranks. This node is skipped in the
+        // preference list, so where this node is among those ranks, the member at rank `count` is a target too.
         int member = _links.IndexOf(link);
-        (SlotSet kept, SlotSet own) = (SlotSet.Empty, SlotSet.Empty);
+        SlotSet kept = SlotSet.Empty;
+        SlotSet own = SlotSet.Empty;
         for (int rank = 0; rank < count && rank < Members.Length; rank++)
         {
             kept |= Slots.At(member, rank);
@@ -219,34 +297,41 @@ internal sealed class ClusterView
         return kept | (own & Slots.At(member, count));
     }
 
-    /// <summary>The link to the member of that name; null for this node itself, and if there is no such
-    /// member.</summary>
+    /// <summary>
+    /// Returns the link to the member with the given name, or null if the name is unknown or is this node's own.
+    /// </summary>
     public MemberLink? Find(string name)
     {
         int number = _owners.IndexOf(name);
         return number >= 0 ? _links[number] : Guests.FirstOrDefault(link => link.Member.Name == name);
     }
 
-    /// <summary>The link to a member at the address that this view knows; null for this node, and for
-    /// strangers.</summary>
+    /// <summary>
+    /// Returns the link to <paramref name="member"/> if this view knows the member under the same name and address.
+    /// Returns null otherwise, and for this node itself.
+    /// </summary>
     public MemberLink? Find(Member member) =>
         Find(member.Name) is { } link && link.Member.Address == member.Address ? link : null;
 
-    /// <summary>The same view with other holders of slots.</summary>
+    /// <summary>
+    /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
+    /// </summary>
     public ClusterView With(SlotStates states) => new(Self, Slots, _links, Guests, states) { News = News };
 
-    /// <summary>The states after members have changed.</summary>
+    /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
     /// <remarks>
-    /// Another member may now come before this one in the order of a slot whose owner is lost. This node has answered
-    /// for it, and has what is left: it holds the slot until it has brought all of it to that member. That may
-    /// also happen at the next change, while this node awaits the slot as its owner.
+    /// This node may have been the fallback node for a slot whose owner is unreachable, and so has the slot's only
+    /// remaining entries. If a reachable member precedes this node in the new preference list, this node serves the
+    /// slot until it has migrated those entries to that member. If this node becomes the assigned owner instead, the
+    /// slot is marked as partly imported, so that the same applies at the next change.
     /// </remarks>
-    /// <param name="slots">The next table.</param>
-    /// <param name="self">The place of this node in it; negative if it owns nothing.</param>
-    /// <param name="replicas">The highest number of replicas among the groups.</param>
+    /// <param name="slots">The slot table of the next view.</param>
+    /// <param name="self">This node's index in the next slot table, or a negative number if it owns no slots.</param>
+    /// <param name="replicas">The highest replica count of any group.</param>
     public SlotStates Follow(SlotTable slots, int self, int replicas)
     {
-        (SlotSet displaced, SlotSet upToRank) = (SlotSet.Empty, slots.At(self, rank: 0));
+        SlotSet displaced = SlotSet.Empty;
+        SlotSet upToRank = slots.At(self, rank: 0);
         for (int rank = 1; self >= 0 && rank <= replicas; rank++)
         {
             upToRank |= slots.At(self, rank);
@@ -259,8 +344,10 @@ internal sealed class ClusterView
             .WithPartOf(stoodIn);
     }
 
-    /// <summary>Whether this node comes next in a slot's order: it is the owner, or all members before it are
-    /// down.</summary>
+    /// <summary>
+    /// Returns true if this node is the first reachable member in the slot's preference list: either it is the assigned
+    /// owner, or all members before it are down.
+    /// </summary>
     public bool IsNext(int slot)
     {
         int rank = 0;
@@ -268,8 +355,9 @@ internal sealed class ClusterView
         return rank < Members.Length && Slots.MemberAt(slot, rank) == _self;
     }
 
-    // A caller that has tried elsewhere before is not sent to a member that is down here, but to its stand-in: with
-    // another ring, it would not find that one by itself.
+    // Builds the `moved` reply that redirects a caller. A caller that has already tried another member is sent to the
+    // fallback node if this node sees the owner as down. The caller may have a different member list, and could not
+    // find that fallback node by itself.
     private PeerResult MovedOf(int slot, in PeerHeader header)
     {
         if (header is { StandIn: 0, Final: false }) return new PeerResult(PeerStatus.Moved, Owner: HolderOf(slot));
@@ -280,12 +368,14 @@ internal sealed class ClusterView
         }
 
         int rank = RankToAsk(slot, out MemberLink? link);
-        if (header.StandIn > 0) _ = link?.AnswersAsync();   // the caller has lost a member: it may be this one
+        // The caller failed over from an unreachable member. That may be the member named here, so ping it.
+        if (header.StandIn > 0) _ = link?.AnswersAsync();
         Member next = link?.Member ?? (rank > 0 ? Self : HolderOf(slot));
         return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
     }
 
-    // A stand-in that leaves gives the slot to the next one, which has the later writes. 0 = this node has not.
+    // Returns the rank of the later fallback node to which this node, a leaving fallback node, has migrated the slot.
+    // That member has the newer writes. Returns 0 if there was no such migration.
     private int RankOfLaterHolder(int slot, in PeerHeader header)
     {
         if (header.StandIn == 0 || States[slot] is not SlotState.Given) return 0;
@@ -295,6 +385,19 @@ internal sealed class ClusterView
         }
 
         return 0;
+    }
+
+    private bool AcceptsAsFallback(int slot, in PeerHeader header) =>
+        StandsIn(slot, header.StandIn) && RankOfLaterHolder(slot, header) == 0;
+
+    // Returns true if a request that was already redirected once is served here although the slot is remote. It is not
+    // served while a leaving member may be migrating the slot, because that member redirects callers to this node
+    // before its last writes have arrived. Nor is it served before membership has had time to converge.
+    private bool AcceptsAsLastHop(int slot, in PeerHeader header)
+    {
+        if (!header.Final || States[slot] is not SlotState.Others) return false;
+        if (Follows(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })) return false;
+        return News?.Defers() is not true;
     }
 
     private bool IsAnyAliveBefore(int self, SlotTable next, int slot)
@@ -310,7 +413,10 @@ internal sealed class ClusterView
         return false;
     }
 
-    /// <summary>Whether a member has answered with another ring since the last call of this.</summary>
+    /// <summary>
+    /// Returns true if the latest reply of any member carried a ring checksum that differs from this view's. Resets the
+    /// recorded checksums, so each reply is reported once.
+    /// </summary>
     public bool TakeOtherRing()
     {
         bool isOther = false;

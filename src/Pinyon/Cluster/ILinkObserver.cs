@@ -3,24 +3,32 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Learns when links open and go down. Called by the thread that noticed; must not block or throw.</summary>
+/// <summary>
+/// Receives notifications when the state of a <see cref="MemberLink"/> changes. The methods run on the thread that
+/// detected the change, and must not block or throw.
+/// </summary>
 internal interface ILinkObserver
 {
-    /// <summary>The first answer of a new link, or of one that was down.</summary>
-    /// <param name="link">The link.</param>
-    /// <param name="hello">What the member says of itself: which start of it this is, and its protocol versions (R2).
-    /// </param>
+    /// <summary>Called when a member replies for the first time, or replies again after it was unreachable.</summary>
+    /// <param name="link">The link to the member.</param>
+    /// <param name="hello">The member's handshake message, with its run ID, clock and protocol versions.</param>
     void Opened(MemberLink link, PeerHello hello);
 
-    /// <summary>The member cannot be reached any more.</summary>
+    /// <summary>Called when a member becomes unreachable.</summary>
     void Down(MemberLink link, PeerException reason);
 
-    /// <summary>The member has all of its backlog, but lacks writes for which that had no room.</summary>
+    /// <summary>
+    /// Called when a member needs a resync, because it missed writes that its hint queue cannot deliver, for example
+    /// after the queue overflowed.
+    /// </summary>
     void Behind(MemberLink link)
     {
     }
 
-    /// <summary>The member is back for a while, and has what was written in its place.</summary>
+    /// <summary>
+    /// Called when a member that was unreachable has received all of its hints and has then stayed reachable for a few
+    /// seconds.
+    /// </summary>
     void Settled(MemberLink link)
     {
     }

@@ -2,22 +2,38 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster;
 
-/// <summary>A group whose loaded entries wait in replica queues until they are sent.</summary>
+/// <summary>
+/// Sends one group's entries to other members on behalf of a <see cref="ReplicaQueue"/> or
+/// <see cref="ReplicaBacklog"/>. Those queues hold only keys; the source reads the values when it sends them.
+/// </summary>
 internal interface IReplicaSource
 {
-    /// <summary>Sends entries to a member. Does not throw.</summary>
+    /// <summary>
+    /// Replicates the entries of <paramref name="writes"/> to a member. Does not throw; writes that fail are queued as
+    /// hints.
+    /// </summary>
     Task SendAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
-    /// <summary>Sends what a member has missed. Does not throw.</summary>
-    /// <returns>What it still misses.</returns>
+    /// <summary>Sends a member the writes that it missed earlier (hints). Does not throw.</summary>
+    /// <returns>The writes that the member did not accept, which must be retried.</returns>
     Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
-    /// <summary>Sends writes that are for a slot's holder to its present owner: their member is gone.</summary>
+    /// <summary>
+    /// Queues fallback writes for the owners that their slots have now, because the member for which they were queued
+    /// has left the cluster.
+    /// </summary>
     void Redirect(IReadOnlyList<ReplicaWrite> writes);
 
-    /// <summary>The same for all entries of some slots, from a version on.</summary>
+    /// <summary>
+    /// Schedules a resync of <paramref name="slots"/> to the owners that they have now, because the member that was due
+    /// to receive the resync has left the cluster. Only entries with a version of at least <paramref name="since"/> are
+    /// sent.
+    /// </summary>
     void Redirect(SlotSet slots, ulong since);
 
-    /// <summary>Counts what a member has not taken, and sends it again until it has.</summary>
+    /// <summary>
+    /// Counts writes that a replica did not accept, and queues them as hints, which are retried until the replica
+    /// accepts them.
+    /// </summary>
     void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed);
 }

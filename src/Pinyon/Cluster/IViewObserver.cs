@@ -1,28 +1,36 @@
 namespace Pinyon.Cluster;
 
-/// <summary>Has a part in every change of the cluster's view. One change at a time.</summary>
+/// <summary>
+/// Receives notifications from the <see cref="ViewPublisher"/> when the cluster view or a member's reachability
+/// changes. View changes are delivered one at a time.
+/// </summary>
 internal interface IViewObserver
 {
-    /// <summary>The new view is about to be published: no request is served by it yet.</summary>
+    /// <summary>Called before the new view is published, while all requests still use the old view.</summary>
     void Changing(ClusterView before, ClusterView after)
     {
     }
 
     /// <summary>
-    /// The new view is published, and no write that began in the old one is under way in a slot that moved away.
+    /// Called after the new view is published, once all in-flight writes to the slots that this node no longer serves
+    /// have finished.
     /// </summary>
     void Changed(ClusterView before, ClusterView after)
     {
     }
 
-    /// <summary>A member is up, down or behind. Called by the thread that noticed; must not block or throw.</summary>
+    /// <summary>
+    /// Called when a member becomes reachable, becomes unreachable or needs a resync. Runs on the thread that detected
+    /// the change, and must not block or throw.
+    /// </summary>
     void Noticed(MemberLink link)
     {
     }
 
     /// <summary>
-    /// What this node had more than a moment ago in place of a member is out of date: the member is back, or it was and
-    /// is lost again (R6). Called by the thread that noticed; must not block or throw.
+    /// Called when the entries that this node stored earlier as a fallback for a member have become stale. That happens
+    /// when the member has recovered, and when it goes down again after having been reachable. Runs on the thread that
+    /// detected the change, and must not block or throw.
     /// </summary>
     void Outdated(ClusterView view, MemberLink link)
     {

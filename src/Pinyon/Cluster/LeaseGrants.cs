@@ -4,20 +4,29 @@ using Pinyon.Versions;
 
 namespace Pinyon.Cluster;
 
-/// <summary>The leases that this node has granted as an owner: one to each member, for all copies there (R4).</summary>
+/// <summary>
+/// Tracks the read leases that this node has granted to other members. Each member has one lease, which covers all of
+/// this node's entries in that member's near cache.
+/// </summary>
 internal sealed class LeaseGrants(HybridClock clock, MonotonicTime time)
 {
-    // A member that left may read its copies until its lease is over, so a write still waits for it: a lease is
-    // forgotten only when its link is closed and its time has passed. Then its mark is free for another member. Marks
-    // of the old one that still stand in a table of copies tell the new one too much, never too little.
+    // A member that has left may serve its near-cache entries until its read lease expires, so writes must still wait
+    // for that lease. A lease is therefore removed only when its link is closed and it has expired. Its bit in the
+    // tracking table can then be reused for another member. If the table still has that bit set for some keys, the new
+    // member receives unnecessary invalidations, but never misses one.
 
     private readonly Lock _lock = new();
     private GrantedLease[] _leases = [];
 
-    /// <summary>How many holders are remembered.</summary>
+    /// <summary>
+    /// The number of tracked read leases, including those of departed members that have not been removed yet.
+    /// </summary>
     public int Count => Volatile.Read(ref _leases).Length;
 
-    /// <summary>The lease for a member whose link is new.</summary>
+    /// <summary>
+    /// Creates the read lease record for a newly linked member, with the lowest free index. Also removes the expired
+    /// leases of members whose links are closed.
+    /// </summary>
     public GrantedLease Add(string holder)
     {
         lock (_lock)
@@ -33,34 +42,45 @@ internal sealed class LeaseGrants(HybridClock clock, MonotonicTime time)
         }
     }
 
-    /// <summary>The holders behind these marks that may have copies now.</summary>
+    /// <summary>
+    /// Returns the unexpired read leases of the members whose bits are set in <paramref name="marks"/>. These members
+    /// may be serving near-cache entries now.
+    /// </summary>
     public IReadOnlyList<GrantedLease> Held(ulong marks, long now) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => (lease.Mark & marks) != 0 && lease.IsHeld(now));
 
-    /// <summary>Slots have moved away: holders keep their leases, but not what they copied under them.</summary>
+    /// <summary>
+    /// Gives every read lease a new number, which invalidates all near-cache entries that were cached under the old
+    /// numbers. Called when this node stops serving some slots.
+    /// </summary>
     public void Renumber()
     {
         foreach (GrantedLease lease in Volatile.Read(ref _leases)) lease.Renumber(clock.Next());
     }
 
     /// <summary>
-    /// The lease under which a request may get copies; null = none. Only another member that sees the same ring gets
-    /// one, and never a request that another member redirected here (R1) or that is asked in place of an owner (R6).
+    /// Returns the read lease under which the sender of <paramref name="request"/> may add the results to its near
+    /// cache, and starts or renews the lease if the request asks for that.
     /// </summary>
+    /// <returns>
+    /// The lease, or null if the sender is unknown or has a different ring checksum, or if the request was redirected
+    /// or addresses this node as a fallback node.
+    /// </returns>
     public GrantedLease? Begin(ClusterView view, PeerRequest request)
     {
         PeerHeader header = request.Header;
-        if (header.Holder.Length == 0 || header.Final || header.StandIn > 0 || header.Ring != view.Ring
-            || view.Find(header.Holder) is not { } link)
-        {
-            return null;
-        }
+        bool isRerouted = header.Final || header.StandIn > 0;
+        if (header.Holder.Length == 0 || isRerouted || header.Ring != view.Ring) return null;
+        if (view.Find(header.Holder) is not { } link) return null;
 
         if (header.AsksLease) link.Granted.Ask(time.Now, clock.Next());
         return link.Granted;
     }
 
-    /// <summary>The lease that goes with the reply, counted from now on, when it is sent.</summary>
+    /// <summary>
+    /// Returns the read lease grant to include in the reply to <paramref name="request"/>. If the request asked for a
+    /// lease, the lease is renewed again so that it runs from the time of the reply.
+    /// </summary>
     public LeaseGrant End(GrantedLease? lease, PeerRequest request)
     {
         if (lease is null) return default;

@@ -4,8 +4,10 @@ using Pinyon.Peers;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Renews the leases under which copies are read while no look-up is sent that could ask for more
-/// (R4).</summary>
+/// <summary>
+/// Renews this node's read leases in the background. Lookups normally renew a lease as a side effect, but no lookups
+/// are sent while the near cache serves all reads.
+/// </summary>
 internal sealed class LeaseRenewals(ViewPublisher views, NodeContext node) : IAsyncDisposable
 {
     private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(LeaseTimes.Length / 3);
@@ -13,7 +15,10 @@ internal sealed class LeaseRenewals(ViewPublisher views, NodeContext node) : IAs
     private readonly ConcurrentDictionary<MemberLink, Task> _underWay = new();
     private readonly CancellationTokenSource _ended = new();
 
-    /// <summary>Asks each owner whose lease is due. Call it several times in a third of a lease.</summary>
+    /// <summary>
+    /// Sends a renewal request to each owner whose read lease is in use and due for renewal. Call this several times
+    /// per third of the lease duration.
+    /// </summary>
     public void Tick()
     {
         ClusterView view = views.Current;
@@ -58,7 +63,8 @@ internal sealed class LeaseRenewals(ViewPublisher views, NodeContext node) : IAs
         }
         catch (Exception fault) when (fault is PeerException or OperationCanceledException)
         {
-            // The next tick asks again while the lease lasts; then its copies end, and reads go to the owner.
+            // The next tick retries the renewal. If the lease expires first, its near-cache entries become invalid and
+            // reads go to the owner.
         }
     }
 }

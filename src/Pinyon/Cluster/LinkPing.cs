@@ -2,19 +2,24 @@ using System.Diagnostics;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Asks a member whether it answers: when a caller has to know, and again and again while it is down (R6).
+/// <summary>
+/// Pings a member to find out whether it is reachable: on demand, and repeatedly while its <see cref="MemberLink"/> is
+/// down.
 /// </summary>
 /// <param name="link">The link to the member.</param>
-/// <param name="time">Where the time between two pings comes from.</param>
+/// <param name="time">The time provider for the delays between pings.</param>
 internal sealed class LinkPing(MemberLink link, TimeProvider time)
 {
-    // Requests do not wait for a member that is down, so nothing but this notices its return. The pauses grow: a member
-    // that was away for a moment is found after a moment, and one that is gone for good costs a ping a second.
+    // Requests to a member that is down fail immediately, so only these pings detect its return. The interval grows
+    // exponentially: a brief outage is detected quickly, and a member that never returns costs one ping per second.
 
-    /// <summary>After this without an answer the member is down.</summary>
+    /// <summary>How long to wait for the reply to a ping before the member is marked as down.</summary>
     private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a member has to be back before what others have in its place is out of date.</summary>
+    /// <summary>
+    /// How long a returning member must stay reachable before the entries that fallback nodes stored for it are
+    /// considered stale.
+    /// </summary>
     public static readonly TimeSpan SettlingTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(50);
@@ -26,8 +31,10 @@ internal sealed class LinkPing(MemberLink link, TimeProvider time)
     private Task<bool>? _next;
     private int _rounds;
 
-    /// <summary>Pings the member now, once for all that ask before it has answered.</summary>
-    /// <returns>Whether it answers.</returns>
+    /// <summary>
+    /// Pings the member. Callers that arrive while a ping is in flight share a single follow-up ping.
+    /// </summary>
+    /// <returns>True if the member is reachable.</returns>
     public Task<bool> AskAsync()
     {
         lock (_lock)
@@ -37,7 +44,8 @@ internal sealed class LinkPing(MemberLink link, TimeProvider time)
         }
     }
 
-    // A ping that is under way may have been answered before what its caller asks about, so only its failure counts.
+    // Waits for the ping in flight and, if it succeeds, pings again. The member may have answered the first ping just
+    // before the failure that the caller is investigating, so only a failure of that ping is conclusive.
     private async Task<bool> AskAgainAsync(Task<bool> last)
     {
         bool answers = await last;
@@ -45,16 +53,21 @@ internal sealed class LinkPing(MemberLink link, TimeProvider time)
         lock (_lock)
         {
             _next = null;
-            ping = answers ? _last = PingAsync() : last;
+            if (answers) _last = PingAsync();
+            ping = answers ? _last : last;
         }
 
         return await ping;
     }
 
-    /// <summary>Pings the member until it is not down any more, and has what it has missed.</summary>
+    /// <summary>
+    /// Pings the member with exponential backoff until it is reachable again. Then waits until it has received all
+    /// hints and <see cref="SettlingTime"/> has passed, and reports it as recovered.
+    /// </summary>
     public async Task RepeatAsync()
     {
-        Activity.Current = null;   // it serves many callers, so its pings belong to no caller's trace
+        // These background pings must not become part of the trace of the request that triggered them.
+        Activity.Current = null;
         int round = Interlocked.Increment(ref _rounds);
         for (TimeSpan pause = ShortestPause; IsDown(); pause = 2 * pause < LongestPause ? 2 * pause : LongestPause)
         {
@@ -73,7 +86,7 @@ internal sealed class LinkPing(MemberLink link, TimeProvider time)
 
     private async Task<bool> PingAsync()
     {
-        await Task.Yield();   // the caller may be the connection that has just ended
+        await Task.Yield(); // Leave the caller's stack, because the caller may be the connection that has just closed.
         return !link.IsClosed && await link.PingAsync(AnswerTime);
     }
 }

@@ -1,14 +1,14 @@
 namespace Pinyon.Cluster;
 
-/// <summary>What this node knows of its way to another member.</summary>
+/// <summary>The reachability of another member, as observed by this node.</summary>
 internal enum LinkState : byte
 {
-    /// <summary>Nothing was asked yet.</summary>
+    /// <summary>The member has not replied or failed yet, typically because no request has been sent to it.</summary>
     New,
 
-    /// <summary>It has answered, and nothing has shown since that it does not any more.</summary>
+    /// <summary>The member has replied, and no failure has been detected since.</summary>
     Open,
 
-    /// <summary>There is no connection to it, or it stays silent even when it is pinged.</summary>
+    /// <summary>The member is unreachable: connecting to it fails, or it does not reply to pings.</summary>
     Down,
 }

@@ -8,14 +8,18 @@ using Pinyon.Versions;
 
 namespace Pinyon.Cluster;
 
-/// <summary>All that this node has to do with one other member; it is closed when the member goes.</summary>
+/// <summary>Holds this node's connections to one other member and all state about that member.</summary>
 /// <remarks>
-/// It owns the connections (lane and bulk), the leases between the two, the queue of loaded entries that the member
-/// keeps too, and what is known of its reachability. A member that returns as another instance gets another link.
+/// A link owns the peer and bulk connections, the read leases in both directions, the replication queue, the hint queue
+/// and the member's reachability. It is closed when the member leaves the cluster. A member that restarts with a new
+/// run ID gets a new link.
 /// </remarks>
 internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 {
-    /// <summary>A member whose connections break so often, one after the other, is down.</summary>
+    /// <summary>
+    /// The maximum number of attempts of one ping. If the connection breaks on every attempt, the member is marked as
+    /// down.
+    /// </summary>
     private const int MostBreaks = 3;
 
     private readonly IPeer _peer;
@@ -29,12 +33,13 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     private ulong _ring;
     private volatile bool _isClosed;
 
+    /// <summary>Creates the link to a member.</summary>
     /// <param name="member">The other member.</param>
-    /// <param name="transport">How it is reached. The connections are closed with the link.</param>
-    /// <param name="granted">The lease that it gets from this node.</param>
-    /// <param name="counts">What all leases that this node holds share.</param>
-    /// <param name="node">This node.</param>
-    /// <param name="observer">Called when the link opens or goes down.</param>
+    /// <param name="transport">Creates the connections to the member, which are closed with the link.</param>
+    /// <param name="granted">The read lease that this node grants to the member.</param>
+    /// <param name="counts">The counters shared by all read leases that this node holds.</param>
+    /// <param name="node">The shared services of this node.</param>
+    /// <param name="observer">Notified when the member becomes reachable or unreachable.</param>
     public MemberLink(
         Member member,
         IPeerTransport transport,
@@ -58,70 +63,109 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         }
         catch
         {
-            _isClosed = true;   // so that the lease is forgotten
+            _isClosed = true; // Mark the link as closed so that its read lease record can be removed.
             throw;
         }
     }
 
     public Member Member { get; }
 
-    /// <summary>The lease under which the member keeps copies of this node's entries.</summary>
+    /// <summary>
+    /// The read lease that this node grants to the member, which allows the member to serve this node's entries from
+    /// its near cache.
+    /// </summary>
     public GrantedLease Granted { get; }
 
-    /// <summary>The lease under which this node keeps copies of the member's entries.</summary>
+    /// <summary>
+    /// The read lease that the member grants to this node, which allows this node to serve the member's entries from
+    /// its near cache.
+    /// </summary>
     public HeldLeases Held { get; }
 
-    /// <summary>Loaded entries that the member keeps as a replica, waiting to be sent.</summary>
+    /// <summary>The queue of loaded entries that are waiting to be replicated to the member.</summary>
     public ReplicaQueue Replicas { get; }
 
-    /// <summary>What the member should keep as a replica and has not taken yet.</summary>
+    /// <summary>
+    /// The hint queue: writes that the member has not received yet, which are retried until it accepts them.
+    /// </summary>
     public ReplicaBacklog Missed { get; }
 
-    /// <summary>Which instance has asked for its slots last; 0 = none has.</summary>
+    /// <summary>The run ID in the member's latest import request, or 0 if the member has not sent one.</summary>
     public ulong Instance { get; set; }
 
-    /// <summary>The <see cref="SlotTake.Unheld"/> that this node has sent the member last.</summary>
+    /// <summary>
+    /// The set of ownerless slots (<see cref="SlotTake.Unheld"/>) that this node last reported to the member, or null
+    /// if none was reported.
+    /// </summary>
     public SlotSet? ToldUnheld { get; set; }
 
-    /// <summary>How often a new instance has asked for the slots of one that did not leave.</summary>
+    /// <summary>
+    /// The number of times that the member has restarted without leaving gracefully, as detected from its import
+    /// requests.
+    /// </summary>
     public int Restarts { get; set; }
 
-    /// <summary>Whether the member is leaving: it takes no slots any more, and its end is no failure.</summary>
+    /// <summary>
+    /// Whether the member is leaving gracefully. A leaving member accepts no more slots, and its disconnection is not
+    /// reported as a failure.
+    /// </summary>
     public bool IsLeaving { get; set; }
 
-    /// <summary>Whether the member has joined, and has yet to ask for its slots: it has not lost any.</summary>
+    /// <summary>
+    /// Whether the member has just joined and has not requested its slots yet. If so, its first import request
+    /// indicates a join rather than a restart that lost data.
+    /// </summary>
     public bool IsJoining { get; set; }
 
-    /// <summary>Whether the member can take slots over now.</summary>
+    /// <summary>
+    /// Whether slots and replicas can be sent to the member now: it is not down, is not leaving, and is still in the
+    /// cluster.
+    /// </summary>
     public bool CanTake => State is not LinkState.Down && !IsLeaving && !IsClosed;
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
-    /// <summary>Whether the link, or one that it succeeds, has been open at any time.</summary>
+    /// <summary>
+    /// Whether the member has ever replied, on this link or on an earlier link that this one replaced.
+    /// </summary>
     public bool HasAnswered { get; private set; }
 
-    /// <summary>Whether nothing listens at the member's address: its process is gone.</summary>
+    /// <summary>
+    /// Whether the member is down because nothing listens at its address, which means that its process has exited.
+    /// </summary>
     public bool IsGone => State is LinkState.Down && Volatile.Read(ref _fault) is { IsGone: true };
 
-    /// <summary>The highest version that this node has written in place of the member, which may not have it yet (R6).
+    /// <summary>
+    /// The highest version that this node has written as a fallback for the member, and that the member may not have
+    /// received yet. Reset to 0 when the member has recovered.
     /// </summary>
     public ulong LastInstead => Volatile.Read(ref _lastInstead);
 
-    /// <summary>Whether the member is gone. Calls that began before may still end well.</summary>
+    /// <summary>
+    /// Whether the link has been retired or closed, typically because the member left the cluster. Calls already in
+    /// flight may still succeed.
+    /// </summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>Whether this link serves a member as another snapshot describes it: the same instance, same
-    /// place.</summary>
+    /// <summary>
+    /// Returns true if <paramref name="member"/> has the same name, address and run ID as this link's member, so that
+    /// the link can be reused in the next view.
+    /// </summary>
     public bool Serves(Member member) =>
         Member.Name == member.Name && Member.Address == member.Address && Member.Instance == member.Instance;
 
-    /// <summary>The ring in the member's last reply; 0 if there was none since the last call of this.</summary>
+    /// <summary>
+    /// Returns the ring checksum from the member's latest reply and resets it. Returns 0 if no reply has arrived since
+    /// the previous call.
+    /// </summary>
     public ulong TakeRing() => Interlocked.Exchange(ref _ring, 0);
 
-    /// <summary>Asks the member whether it answers at all, which the state shows from then on.</summary>
+    /// <summary>Pings the member, updates <see cref="State"/>, and returns true if the member is reachable.</summary>
     public Task<bool> AnswersAsync() => _ping.AskAsync();
 
-    /// <summary>Asks the member and waits for its answer; while it is down, fails at once (R6).</summary>
+    /// <summary>
+    /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.
+    /// </summary>
     /// <inheritdoc cref="IPeer.AskAsync"/>
     public ValueTask<PeerReply> AskAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -160,8 +204,11 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         else if (fault.Failure is PeerFailure.Unreachable) NoteDown(fault);
     }
 
-    /// <summary>Sends the least that a member answers.</summary>
-    /// <returns>Whether it answered; a refusal is an answer, and that of a member that has not joined yet is none.
+    /// <summary>
+    /// Sends a ping (an empty lease renewal) to the member, and marks the member as down if the ping fails.
+    /// </summary>
+    /// <returns>
+    /// True if the member replied, even with an error. False if it is unreachable or has not joined the cluster yet.
     /// </returns>
     public async Task<bool> PingAsync(TimeSpan timeout)
     {
@@ -178,23 +225,28 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
             }
             catch (PeerException fault)
             {
-                // Nothing delays the answer to a ping, so its time limit says something about the member.
-                CountFailed(-1);   // it is no request
+                // A member replies to pings without delay, so a timeout here, unlike that of a normal request, means
+                // that the member is unresponsive.
+                CountFailed(-1); // Undo the error count, because pings are not counted as calls.
                 if (fault.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
 
-                // A timeout that comes much too late shows that this process was paused: the answer may be unread.
+                // If the timeout fired much too late, this process was paused, and the reply may be waiting unread.
                 bool wasPaused = fault.Failure is PeerFailure.TimedOut
                     && _node.TimeProvider.GetElapsedTime(sent) > timeout + timeout / 2;
                 if ((IsBroken(fault) || wasPaused) && breaks < MostBreaks) continue;
 
-                // One that is off the list may run on, and hand over a write that must not be made again (R5).
+                // Do not mark a removed member as down only because its connection broke. It may still be running and
+                // migrate a write that it has applied, so that write must not be retried elsewhere.
                 if (!IsBroken(fault) || !_isClosed) NoteDown(fault);
                 return false;
             }
         }
     }
 
-    /// <summary>Sends a request although the member is down: its lane may be open again already.</summary>
+    /// <summary>
+    /// Sends a best-effort request even if the member is marked as down, because its peer connection may have reopened.
+    /// Failures are ignored.
+    /// </summary>
     public async Task TrySendAsync(PeerRequest request, TimeSpan timeout)
     {
         try
@@ -203,12 +255,12 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         }
         catch (Exception fault) when (fault is PeerException or ObjectDisposedException)
         {
-            // It is still down.
+            // The member is still unreachable, and the request was only best-effort.
         }
     }
 
-    /// <summary>Asks one that is no member any more whether it still holds slots.</summary>
-    /// <returns>False too if it cannot be reached.</returns>
+    /// <summary>Asks a member that was removed from the cluster whether it still serves any slots.</summary>
+    /// <returns>True if it does. False if it serves none or is unreachable.</returns>
     public async Task<bool> HasSlotsAsync(TimeSpan timeout)
     {
         PeerRequest request = new SlotTake(SlotSet.All).ToRequest(ring: 0, _node.Clock.Now);
@@ -223,13 +275,16 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         }
     }
 
-    /// <summary>The member has started anew: if its last process was lost, no request waits for this one before it has
-    /// joined.</summary>
-    /// <param name="former">The link to its last process.</param>
+    /// <summary>
+    /// Copies the reachability and join state from the link that this link replaces after the member restarted. If the
+    /// previous process was down, the member stays down until the new process has joined, so that no request waits for
+    /// it.
+    /// </summary>
+    /// <param name="former">The link to the member's previous process.</param>
     public void Succeed(MemberLink former)
     {
-        IsJoining = former.IsJoining || former.IsLeaving
-            || (Member.Instance != 0 && Member.Instance == former.Instance);
+        bool isSameProcess = Member.Instance != 0 && Member.Instance == former.Instance;
+        IsJoining = former.IsJoining || former.IsLeaving || isSameProcess;
         HasAnswered = former.HasAnswered;
         _fault = former._fault;
         Volatile.Write(ref _state, (int)former.State);
@@ -238,25 +293,35 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         _ = _ping.RepeatAsync();
     }
 
-    /// <summary>Whether a connection only broke, which says little: whether there is a new one does.</summary>
+    /// <summary>
+    /// Returns true if the failure is only a broken connection. That does not prove that the member is down; an attempt
+    /// to reconnect decides it.
+    /// </summary>
     private static bool IsBroken(PeerException fault) =>
         fault is { Failure: PeerFailure.Unreachable, IsSilence: false, IsGone: false };
 
-    /// <summary>This node has written something in place of the member.</summary>
+    /// <summary>Records the version of a write that this node accepted as a fallback for the member.</summary>
     public void NoteInstead(ulong version) => Atomic.Raise(ref _lastInstead, version);
 
     /// <inheritdoc cref="ILinkObserver.Behind"/>
     public void NoteBehind() => _observer.Behind(this);
 
-    /// <summary>The member is back, and has what was written in its place.</summary>
+    /// <summary>
+    /// Records that the member is reachable again and has received all fallback writes, and notifies the observer.
+    /// </summary>
     public void NoteSettled()
     {
         Volatile.Write(ref _lastInstead, 0);
         _observer.Settled(this);
     }
 
-    /// <summary>The member is gone: nothing is begun any more.</summary>
-    /// <param name="successor">The instance that has started anew in its place; null: there is none.</param>
+    /// <summary>
+    /// Stops new work on the link because the member has left or restarted: grants no more read leases, reroutes the
+    /// queued hints, and drops the replication queue. The connections stay open until <see cref="Close"/>.
+    /// </summary>
+    /// <param name="successor">
+    /// The link to the member's new process, which inherits the hints, or null if there is none.
+    /// </param>
     public Task RetireAsync(MemberLink? successor = null)
     {
         _isClosed = true;
@@ -265,14 +330,15 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         return Replicas.EndAsync();
     }
 
-    /// <summary>Ends what is still under way, and the connections.</summary>
+    /// <summary>Closes the connections to the member, which aborts the calls that are still in flight.</summary>
     public void Close()
     {
         _isClosed = true;
         _peer.Dispose();
     }
 
-    // The watch begins here, not in AskAsync: what an asynchronous method makes the current activity ends with it.
+    // Sends a request with metrics and tracing. The activity is started here rather than in the non-async caller,
+    // because an async method restores Activity.Current for its caller when it returns.
     private async ValueTask<PeerReply> AskWatchedAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -291,7 +357,7 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         }
     }
 
-    // The end of a member that leaves is no failure, nor is that of others while this node leaves.
+    // Counts failed calls, except while the member or this node is leaving, when failures are expected.
     private void CountFailed(int calls)
     {
         if (!IsLeaving && !_node.IsLeaving) _node.Counters.PeerErrors.Add(calls);
@@ -306,15 +372,16 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
         }
     }
 
-    // Another process has the place of one that answered: it has nothing yet. A new member stays as it is, since its
-    // slots are elsewhere, and requests find them.
+    // Handles a reply from a process that has not joined the cluster yet. If the link was open, the member has
+    // restarted and has no data, so it is marked as down. A new member keeps its state, because the previous owners
+    // still serve its slots and requests are redirected to them.
     private void NoteRestart()
     {
         if (State is LinkState.Open) NoteDown(NotJoined());
     }
 
     private PeerException NotJoined() => new(
-        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) has started anew, and has not joined yet");
+        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) has restarted and has not joined the cluster yet");
 
     private void NoteDown(PeerException reason)
     {

@@ -7,39 +7,50 @@ using Pinyon.Versions;
 
 namespace Pinyon.Cluster;
 
-/// <summary>What all parts of one node share: its clocks, counters, meter and log, and how others know it.</summary>
-/// <param name="TimeProvider">Where time comes from, for waiting.</param>
-/// <param name="Meter">Measures requests while something listens.</param>
-/// <param name="Logger">Where it logs.</param>
+/// <summary>
+/// The services and state that all components of one node share: clocks, counters, metrics, logger and the node's
+/// identity.
+/// </summary>
+/// <param name="TimeProvider">The source of time for clocks, timers and delays.</param>
+/// <param name="Meter">Records request durations and traces while a listener is attached.</param>
+/// <param name="Logger">The node's logger.</param>
 internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, ILogger Logger)
 {
     private readonly ulong _start = (ulong)TimeProvider.GetUtcNow().UtcTicks;
 
-    /// <summary>The clock that issues versions (R2).</summary>
+    /// <summary>The hybrid logical clock that issues entry versions.</summary>
     public HybridClock Clock { get; } = new(TimeProvider);
 
-    /// <summary>The clock by which entries expire.</summary>
+    /// <summary>The monotonic clock, in milliseconds, that is used for entry expiration and leases.</summary>
     public MonotonicTime Time { get; } = new(TimeProvider);
 
     public NodeCounters Counters { get; } = new();
 
-    /// <summary>What was cleared.</summary>
+    /// <summary>The invalidation watermarks of all groups on this node.</summary>
     public NodeFloors Floors { get; } = new();
 
-    /// <summary>This node as the source of members names it; null before there is a view.</summary>
+    /// <summary>
+    /// This node's own entry in the member list, or null until the first cluster view has been created.
+    /// </summary>
     public Member? Self { get; set; }
 
-    /// <summary>Which instance of this node it is (<see cref="Member.Instance"/>); the time of its start if the source
-    /// of members names none.</summary>
+    /// <summary>
+    /// This node's run ID (<see cref="Member.Instance"/>). If the membership provider assigns none, the node's start
+    /// time in UTC ticks is used.
+    /// </summary>
     public ulong Instance => Self is { Instance: not 0 and var named } ? named : _start;
 
-    /// <summary>How fast whole slots are brought to other members.</summary>
+    /// <summary>Limits the bytes per second that this node sends for slot migration and replica resync.</summary>
     public Pace Handoff { get; init; } = new(bytesPerSecond: 0, TimeProvider);
 
-    /// <summary>Whether this node is leaving: it gives its slots away and takes none. That it cannot reach others is no
-    /// failure then, since they may be leaving too.</summary>
+    /// <summary>
+    /// Whether this node is leaving the cluster. A leaving node migrates its slots away and imports none. It does not
+    /// report unreachable members as failures, because they may be shutting down too.
+    /// </summary>
     public bool IsLeaving { get; set; }
 
-    /// <summary>What this node says of itself when it connects to a member.</summary>
+    /// <summary>
+    /// The handshake message that this node sends when it connects to a member: its name, run ID and clock.
+    /// </summary>
     public PeerHello Hello => new(Self?.Name ?? "", Instance, Clock.Now);
 }

@@ -3,22 +3,28 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Writes that one replica has missed, of all groups, until it has them (R9).</summary>
-/// <param name="replica">The member that should keep them too.</param>
-/// <param name="time">Where the time between two attempts comes from.</param>
+/// <summary>
+/// Queues the writes that one member has missed (hints), for all groups, and retries them until the member accepts
+/// them. This implements hinted handoff.
+/// </summary>
+/// <param name="replica">The link to the member that is to receive the writes.</param>
+/// <param name="time">The time provider for the delay between retries.</param>
 internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 {
-    // A write is acknowledged without a replica that cannot be reached or sees another view. From then on the replica
-    // is behind: if it became the owner, what the write has replaced would be found again. So it is sent the key's
-    // state until it answers, also when this node has given the slot away in the meantime, to that very member perhaps.
+    // A write is acknowledged even if a replica is unreachable or has a different view. That replica is then stale: if
+    // it became the owner, it would serve the overwritten value. This queue therefore sends the key's current state
+    // until the replica accepts it. It continues even if this node has since migrated the slot, possibly to that same
+    // member.
     //
-    // Keys wait here, not values: 65,536 of them, or 8 MB. Of each key only the last write counts. If there are too
-    // many, the others are forgotten: those keys are behind until ReplicaRefill has brought the replica everything.
+    // The queue stores keys, not values, and only the latest write of each key. It holds at most 65,536 keys or 8 MB of
+    // keys. Further hints are dropped, and those keys stay stale until ReplicaRefill has resynced the member.
 
     private const int MaxWaiting = 65_536;
     private const int MaxKeys = 512;
 
-    /// <summary>Of the keys that wait; one has up to 65,535.</summary>
+    /// <summary>
+    /// The maximum total size of the queued keys, in bytes. A single key can be up to 65,535 bytes long.
+    /// </summary>
     private const long MaxWaitingBytes = 8 << 20;
 
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
@@ -38,7 +44,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
     private bool _isEnded;
     private ReplicaBacklog? _successor;
 
-    /// <summary>Grows whenever the member needs a new pass: a key found no room, or slots became owed.</summary>
+    /// <summary>
+    /// A counter that increases whenever the member needs another resync, because a hint was dropped or slots were
+    /// scheduled for resync. A resync is complete only if the counter did not change while it ran.
+    /// </summary>
     public long Forgotten
     {
         get
@@ -47,8 +56,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Slots that the member must get by a pass: a stand-in's write found no room here (R6), or the member has
-    /// restarted and needs this node's replicas (R9).</summary>
+    /// <summary>
+    /// The slots that must be resynced to the member, either because a fallback write did not fit in this queue, or
+    /// because the member restarted and needs the replicas stored on this node.
+    /// </summary>
     public SlotSet Owed
     {
         get
@@ -57,8 +68,10 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>The slots and the lowest version of the writes for a holder, until the backlog is settled. This node
-    /// has to keep their entries.</summary>
+    /// <summary>
+    /// The slots and the lowest version of the fallback writes that still have to reach their slots' current owner.
+    /// This node must retain those entries until all hints and resyncs have been delivered.
+    /// </summary>
     public (SlotSet Slots, ulong Since) ForHolder
     {
         get
@@ -67,13 +80,13 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Whether no write waits.</summary>
+    /// <summary>Whether no hints are queued or being sent.</summary>
     public bool IsEmpty => !_isSending;
 
-    /// <summary>Whether no write waits, and no slot is <see cref="Owed"/>.</summary>
+    /// <summary>Whether the member has caught up: no hints are queued and no slots are waiting for a resync.</summary>
     public bool IsSettled => IsEmpty && Owed.IsEmpty;
 
-    /// <summary>Whether a sixteenth of its room is taken.</summary>
+    /// <summary>Whether the queue has reached one sixteenth of its capacity, in keys or in bytes.</summary>
     public bool IsLong
     {
         get
@@ -82,7 +95,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Whether the replica did not take all that it was sent last: it may never take the rest.</summary>
+    /// <summary>
+    /// Whether the member failed to accept some hints of the latest batch. If so, the queue may never drain.
+    /// </summary>
     public bool IsRefused
     {
         get
@@ -91,9 +106,14 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
+    /// <summary>
+    /// Queues hints for the member and starts sending them. If the queue has been closed, the hints are rerouted
+    /// instead.
+    /// </summary>
     public void Add(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
-        bool isEnded, isFirst = false;
+        bool isEnded;
+        bool isFirst = false;
         lock (_lock)
         {
             isEnded = _isEnded;
@@ -109,14 +129,16 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         if (isFirst) _ = SendAllAsync();
     }
 
-    /// <summary>Makes the entries of a group in some slots <see cref="Owed"/> to their holder, from a version on.
+    /// <summary>
+    /// Schedules a resync that sends the member one group's entries in <paramref name="slots"/>, limited to versions of
+    /// at least <paramref name="since"/>.
     /// </summary>
     public void Owe(IReplicaSource source, SlotSet slots, ulong since)
     {
         if (slots.IsEmpty) return;
         lock (_lock)
         {
-            _forgotten++;   // a pass that is under way must not settle these slots
+            _forgotten++; // Prevents a resync that is already running from marking these slots as done.
             _owed.UnionWith(slots.Slots());
             _forHolder.UnionWith(slots.Slots());
             _owedSince[source] = Math.Min(since, _owedSince.GetValueOrDefault(source, ulong.MaxValue));
@@ -126,14 +148,19 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         replica.NoteBehind();
     }
 
-    /// <summary>The lowest version that is <see cref="Owed"/> of a group; the highest possible if none is.</summary>
+    /// <summary>
+    /// Returns the lowest version that the pending resync must send for a group, or <see cref="ulong.MaxValue"/> if the
+    /// group needs no resync.
+    /// </summary>
     public ulong OwedSince(IReplicaSource source)
     {
         lock (_lock) return _owedSince.GetValueOrDefault(source, ulong.MaxValue);
     }
 
-    /// <summary>The member has all that was <see cref="Owed"/>, unless further writes were forgotten since.</summary>
-    /// <param name="forgotten"><see cref="Forgotten"/> when it began to get them.</param>
+    /// <summary>
+    /// Marks the pending resync as complete, unless hints were dropped or more slots were scheduled while it ran.
+    /// </summary>
+    /// <param name="forgotten">The value of <see cref="Forgotten"/> when the resync started.</param>
     public void Settle(long forgotten)
     {
         lock (_lock)
@@ -145,9 +172,13 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Sends nothing more: the member is gone.</summary>
-    /// <param name="successor">That of the instance which has its name and slots now: it gets what waits, and what is
-    /// added later. Null: what is for a holder is redirected, and the rest is dropped.</param>
+    /// <summary>
+    /// Closes the queue because the member has left or restarted, and reroutes the pending hints and resyncs.
+    /// </summary>
+    /// <param name="successor">
+    /// The hint queue of the member's new process, which receives all pending and future hints. If null, fallback
+    /// writes are redirected to their slots' new owners, and other hints are dropped.
+    /// </param>
     public void End(ReplicaBacklog? successor = null)
     {
         (IReplicaSource Source, ReplicaWrite Write)[] left;
@@ -193,8 +224,9 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
     private async Task SendAllAsync()
     {
-        Activity.Current = null;   // it serves many callers, so its calls belong to no caller's trace
-        await Task.Yield();   // the caller may hold a key's lock
+        // This background loop must not become part of the trace of the request that started it.
+        Activity.Current = null;
+        await Task.Yield(); // Leave the caller's stack, because the caller may hold a key's lock.
         while (Next(out IReplicaSource? source) is { Count: > 0 } writes)
         {
             IReadOnlyList<ReplicaWrite> left = writes;
@@ -204,14 +236,14 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
             }
             catch (Exception)
             {
-                // Whatever it was, these are still missed.
+                // After any failure, the whole batch is queued again below.
             }
 
             lock (_lock)
             {
                 _isRefused = left.Count > 0;
                 _sending = (null, []);
-                if (_isEnded) continue;   // End has rerouted them
+                if (_isEnded) continue; // Closing the queue has already rerouted this batch.
                 foreach (ReplicaWrite write in left) KeepLocked(source!, write);
             }
 
@@ -232,7 +264,8 @@ internal sealed class ReplicaBacklog(MemberLink replica, TimeProvider time)
 
         if (_waiting.TryGetValue((source, write.Key), out ReplicaWrite known))
         {
-            ReplicaWrite last = write.Version >= known.Version ? write : known;   // writers overtake each other
+            // Concurrent writers can add their hints out of order, so keep the higher version.
+            ReplicaWrite last = write.Version >= known.Version ? write : known;
             _waiting[(source, write.Key)] = last with { IsForHolder = write.IsForHolder || known.IsForHolder };
             return;
         }

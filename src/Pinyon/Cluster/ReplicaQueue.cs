@@ -2,20 +2,25 @@ using System.Diagnostics;
 
 namespace Pinyon.Cluster;
 
-/// <summary>What loads brought, of all groups, on its way to one replica in few calls (R9).</summary>
-/// <param name="replica">The member that keeps it too.</param>
+/// <summary>
+/// Queues newly loaded entries, of all groups, and replicates them to one member in batches in the background.
+/// </summary>
+/// <param name="replica">The link to the member that stores the replicas.</param>
 internal sealed class ReplicaQueue(MemberLink replica)
 {
-    // One call at a time, each with everything of one group that arrived since. Keys wait here, not values: values are
-    // read when they are sent, so a slow replica costs memory for 65,536 keys of 8 MB together, and one call.
+    // One call is in flight at a time. Each call carries the consecutive queued keys of one group. The queue stores
+    // only keys, and values are read when they are sent. A slow replica therefore costs at most the memory of one call
+    // plus 65,536 keys or 8 MB of keys.
 
     private const int MaxWaiting = 65_536;
     private const int MaxKeys = 512;
 
-    /// <summary>Of the keys that wait; one has up to 65,535.</summary>
+    /// <summary>
+    /// The maximum total size of the queued keys, in bytes. A single key can be up to 65,535 bytes long.
+    /// </summary>
     private const long MaxWaitingBytes = 8 << 20;
 
-    /// <summary>Of the keys of one call, after which it is full.</summary>
+    /// <summary>The total key size, in bytes, at which no more keys are added to a batch.</summary>
     private const long FullCall = 1 << 20;
 
     private readonly Lock _lock = new();
@@ -24,6 +29,9 @@ internal sealed class ReplicaQueue(MemberLink replica)
     private long _waitingBytes;
     private bool _isSending;
 
+    /// <summary>
+    /// Queues entries for replication and starts sending them. Entries that do not fit are queued as hints instead.
+    /// </summary>
     public void Add(IReplicaSource source, IReadOnlyList<ReplicaWrite> writes)
     {
         lock (_lock)
@@ -38,7 +46,9 @@ internal sealed class ReplicaQueue(MemberLink replica)
         _ = SendAllAsync();
     }
 
-    /// <summary>Drops what waits; completes when no call is under way.</summary>
+    /// <summary>
+    /// Closes the queue and discards the queued keys. The task completes when the call in flight, if any, has finished.
+    /// </summary>
     public Task EndAsync()
     {
         lock (_lock)
@@ -62,7 +72,8 @@ internal sealed class ReplicaQueue(MemberLink replica)
 
     private async Task SendAllAsync()
     {
-        Activity.Current = null;   // the queue serves many callers, so its calls belong to no caller's trace
+        // This background loop must not become part of the trace of the request that started it.
+        Activity.Current = null;
         while (Next(out IReplicaSource? source) is { Count: > 0 } writes)
         {
             try
@@ -71,7 +82,8 @@ internal sealed class ReplicaQueue(MemberLink replica)
             }
             catch (Exception)
             {
-                source!.Miss(replica, writes);   // whatever it was, the queue goes on and can end
+                // After any failure, queue the batch as hints so that this loop continues and the queue can be closed.
+                source!.Miss(replica, writes);
             }
         }
     }

@@ -1,18 +1,30 @@
 namespace Pinyon.Cluster;
 
-/// <summary>What happened to a key at its owner, and must happen at its replicas (R9).</summary>
-/// <param name="Key">The key.</param>
-/// <param name="Version">The version that it was given.</param>
-/// <param name="IsRemoval">It was removed; otherwise replicas get what the owner has when it sends.</param>
-/// <param name="Place">Its place in the request.</param>
+/// <summary>
+/// Describes a write or removal that must be replicated to another member. It identifies the key but does not hold the
+/// value.
+/// </summary>
+/// <param name="Key">The key that was written or removed.</param>
+/// <param name="Version">The version that the write was assigned.</param>
+/// <param name="IsRemoval">
+/// True if the key was removed. Otherwise the replica receives the entry as it is stored at the time of sending.
+/// </param>
+/// <param name="Place">The index of the corresponding item in the original request.</param>
 internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false, int Place = 0)
 {
-    /// <summary>This node wrote it in place of the slot's owner (R6).</summary>
+    /// <summary>
+    /// Whether this node accepted the write as a fallback node, because the slot's owner was unreachable.
+    /// </summary>
     public bool IsInstead { get; init; }
 
-    /// <summary>Such a write on its way to the slot's holder. It follows the slot until a holder has it.</summary>
+    /// <summary>
+    /// Whether this is a fallback write that must reach the slot's current owner. If the slot migrates, the write is
+    /// redirected until an owner accepts it.
+    /// </summary>
     public bool IsForHolder { get; init; }
 
-    /// <summary>Of its key and value, if a pass is to count it; else 0.</summary>
+    /// <summary>
+    /// The size of the key and value in bytes, for migration statistics, or 0 if the entry is not to be counted.
+    /// </summary>
     public int Bytes { get; init; }
 }

@@ -8,33 +8,46 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster;
 
-/// <summary>Follows the membership and publishes a view of the cluster whenever it changes.</summary>
+/// <summary>
+/// Watches the membership provider, and publishes a new <see cref="ClusterView"/> whenever the members or this node's
+/// slot states change.
+/// </summary>
 /// <remarks>
-/// Requests keep the view with which they began; writes pass the <see cref="Gate"/>. If a snapshot does not name this
-/// node, the node owns nothing and forwards everything; if it names no member that owns slots, the last view stays.
+/// A request keeps using the view with which it started, and writes are synchronized with view changes by
+/// <see cref="Gate"/>. If a membership snapshot omits this node, the node is assigned no slots and forwards all
+/// requests. If a snapshot has no member that can own slots, the previous view stays in effect.
 /// </remarks>
 internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 {
-    // A change of members, in this order. Until 3 requests see the old view, from then on the new one:
+    // A membership change is applied in these steps. Requests see the old view until step 3, and the new view
+    // afterwards.
     //
-    //   1  links       those of members that stay are kept; new members get new ones, not yet connected
-    //   2  changing    groups hide what they have in slots that they gain and is not what the last owner had
-    //   3  publish     what fails before this undoes the change, which is tried again; after it, the rest is done,
-    //                  whatever fails
-    //   4  the gate    writes of slots that this node holds no more end, as applied and acknowledged or as moved
-    //   5  changed     groups end the flights of those slots, and hide what they keep no longer
-    //   6  leases      get other numbers if slots were given away: copies from here end with the next reply, or with
-    //                  the lease
-    //   7  retire      links of members that left; closed when no request of the old view can be under way
+    // 1. Create links, not yet connected, for new members. Members that stay keep their links.
+    // 2. Notify the observers that the view is changing. In each slot that this node gains, groups invalidate local
+    //    entries that may differ from the previous owner's.
+    // 3. Publish the view. A failure before this step undoes the change, which is retried. After this step, the
+    //    remaining steps run even if an observer fails.
+    // 4. Wait at the write barrier for in-flight writes to the slots that this node has lost. Each one either completes
+    //    or is answered with `moved`.
+    // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots, and
+    //    invalidate the entries that this node no longer stores.
+    // 6. If slots were lost, renumber the read leases. Near-cache entries from this node become invalid with the next
+    //    reply, or when their lease expires.
+    // 7. Retire the links of departed members. They are closed once no request that uses the old view can still be
+    //    running.
     //
-    // When slots change hands, the same is done from 2 on, with the same table. One change at a time.
+    // A change of slot states, as in a migration, runs steps 2 to 7 with the same slot table. Changes run one at a
+    // time.
 
     private static readonly TimeSpan RetryAfter = TimeSpan.FromSeconds(1);
 
-    /// <summary>Requests may have days, and members may come and go every minute.</summary>
+    /// <summary>
+    /// The upper limit on how long to wait for requests that use an old view. The request timeout can be days, and
+    /// without a limit the links of departed members would accumulate.
+    /// </summary>
     private static readonly TimeSpan LongestOfAll = TimeSpan.FromMinutes(1);
 
-    /// <summary>How long the end of this node waits for a source that ignores its cancellation.</summary>
+    /// <summary>How long shutdown waits for a membership provider that ignores cancellation.</summary>
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
 
     private const ConfigureAwaitOptions Quietly =
@@ -57,10 +70,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private long _changes;
     private volatile bool _isChanging;
 
-    /// <param name="options">Name, members and transport.</param>
-    /// <param name="node">This node.</param>
-    /// <param name="linkObserver">Called when links open or go down.</param>
-    /// <exception cref="ArgumentException">The members do not include this node.</exception>
+    /// <summary>Creates the publisher and its first view, from the membership provider's current snapshot.</summary>
+    /// <param name="options">The node's options, including its name, membership provider and transport.</param>
+    /// <param name="node">The shared services of this node.</param>
+    /// <param name="linkObserver">Notified when a member becomes reachable or unreachable.</param>
+    /// <exception cref="ArgumentException">
+    /// The membership provider has no snapshot, or the snapshot does not include this node.
+    /// </exception>
     public ViewPublisher(PinyonNodeOptions options, NodeContext node, ILinkObserver linkObserver)
     {
         _membership = options.Membership;
@@ -75,7 +91,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         int self = snapshot.IndexOf(options.Name);
         if (self < 0)
         {
-            throw new ArgumentException($"'{options.Name}' is not among the members.", nameof(options));
+            throw new ArgumentException(
+                $"The node name '{options.Name}' is not among the members. Add this node to the member list.",
+                nameof(options));
         }
 
         Snapshot = snapshot;
@@ -84,34 +102,44 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _current = Prepare(snapshot, snapshot.Members[self], before: null);
     }
 
-    /// <summary>The view by which requests that begin now are served.</summary>
+    /// <summary>The latest published cluster view, which new requests use.</summary>
     public ClusterView Current => Volatile.Read(ref _current);
 
-    /// <summary>Grows with each view, before its change has any other effect, and when a link goes down.</summary>
+    /// <summary>
+    /// A counter that increases when a view is published, before the change has any other effect, and when a link goes
+    /// down. Comparing two readings shows whether routing may have changed in between.
+    /// </summary>
     public long Changes => Volatile.Read(ref _changes);
 
-    /// <summary>The source of members.</summary>
+    /// <summary>The membership provider that this publisher watches.</summary>
     public IMembership Membership => _membership;
 
-    /// <summary>The members as the source published them last, those without slots included.</summary>
+    /// <summary>The latest snapshot read from the membership provider, including members that own no slots.</summary>
     public MembershipSnapshot Snapshot { get; private set; }
 
-    /// <summary>The last failure of the source; null if it never failed.</summary>
+    /// <summary>The latest exception thrown by the membership provider, or null if it has never failed.</summary>
     public Exception? MembershipFault { get; private set; }
 
-    /// <summary>What every write passes.</summary>
+    /// <summary>
+    /// The write barrier that every write enters, so that a view change can wait for in-flight writes.
+    /// </summary>
     public SlotGate Gate { get; } = new();
 
-    /// <summary>The leases that this node has granted.</summary>
+    /// <summary>The read leases that this node has granted to other members.</summary>
     public LeaseGrants Leases { get; }
 
-    /// <summary>Leases that ended while copies under them were being read.</summary>
+    /// <summary>
+    /// The number of read leases held by this node that expired or were replaced while their near-cache entries were in
+    /// use.
+    /// </summary>
     public long LeasesLost => _leaseCounts.Lost.Value;
 
-    /// <summary>Whether a change has begun and is not over: writes of the last view may be under way.</summary>
+    /// <summary>
+    /// Whether a view change is in progress. If so, writes that started under the previous view may still be running.
+    /// </summary>
     public bool IsChanging => _isChanging;
 
-    /// <summary>Links that were retired and are not closed yet.</summary>
+    /// <summary>The number of links to departed members that have not been closed yet.</summary>
     public int Retired
     {
         get
@@ -120,7 +148,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
     }
 
-    /// <summary>The links to all members, and to those that were members and may still hold slots.</summary>
+    /// <summary>
+    /// The links to all current members, plus the links to departed members that are not down and may still be serving
+    /// slots.
+    /// </summary>
     public IReadOnlyList<MemberLink> Holders
     {
         get
@@ -129,14 +160,17 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
     }
 
-    /// <summary>After this, no request that began in an old view is under way.</summary>
+    /// <summary>
+    /// How long a request that started under an old view is assumed to keep running: the request timeout, but at most
+    /// one minute.
+    /// </summary>
     public TimeSpan LongestFarewell { get; }
 
-    /// <summary>Whether this node has ended.</summary>
+    /// <summary>Whether the publisher has been disposed, which means that the node is shutting down.</summary>
     public bool IsEnded => _ended.IsCancellationRequested;
 
-    /// <summary>Begins to follow the membership.</summary>
-    /// <param name="observers">Have a part in every change, in this order.</param>
+    /// <summary>Starts watching the membership provider for changes.</summary>
+    /// <param name="observers">The observers to notify of every view change, in this order.</param>
     public void Start(IReadOnlyList<IViewObserver> observers)
     {
         _observers = observers;
@@ -152,7 +186,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     void ILinkObserver.Down(MemberLink link, PeerException reason)
     {
         Interlocked.Increment(ref _changes);
-        ((ILinkObserver)this).Settled(link);   // the last time, if there was one
+        // Fallback entries left from an earlier outage of this member, if any, are stale now.
+        ((ILinkObserver)this).Settled(link);
         _linkObserver.Down(link, reason);
         Notice(link);
     }
@@ -169,7 +204,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         foreach (IViewObserver observer in _observers) observer.Outdated(Current, link);
     }
 
-    /// <summary>A way to a member that this view does not know, for one request; its user disposes it.</summary>
+    /// <summary>
+    /// Opens a temporary connection to a member that is not in the current view. The caller must dispose it.
+    /// </summary>
     public IPeer Connect(Member stranger) => _transport.Connect(stranger);
 
     public ValueTask DisposeAsync()
@@ -194,15 +231,17 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         {
             try
             {
-                // A null breaks the contract of IMembership, and is a failure of the source like an exception.
+                // A null sequence or snapshot violates the membership provider's contract, and is handled like an
+                // exception from the provider.
                 await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_ended.Token) ?? throw Without())
                 {
-                    if (_ended.IsCancellationRequested) return;   // the source may not look at its token
+                    // The membership provider may ignore the cancellation token.
+                    if (_ended.IsCancellationRequested) return;
                     if (snapshot is null) throw Without();
                     await CatchUpAsync();
                 }
 
-                return;   // a source that never changes
+                return; // The sequence has completed, so the membership will not change again.
             }
             catch (OperationCanceledException) when (_ended.IsCancellationRequested)
             {
@@ -210,7 +249,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             }
             catch (Exception fault)
             {
-                // The source failed: the view stays as it is, and the source is asked again.
+                // The membership provider failed. Keep the current view, and watch the provider again after a delay.
                 _node.Counters.MembershipFaults.Add(1);
                 MembershipFault = fault;
                 NodeLog.MembershipFailed(_node.Logger, fault);
@@ -220,30 +259,32 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     }
 
     private static InvalidOperationException Without() =>
-        new($"The source of members returned null from {nameof(IMembership.WatchAsync)}.");
+        new($"The membership provider returned null from {nameof(IMembership.WatchAsync)}.");
 
-    /// <summary>Follows the source now, if it has published members that this node does not know yet.</summary>
+    /// <summary>
+    /// Reads the membership provider's current snapshot, and publishes a new view if the members have changed.
+    /// </summary>
     public async Task CatchUpAsync()
     {
         using Change change = await BeginAsync();
         ClusterView before = Current;
 
-        // Read only now: a snapshot from before the wait may be older than the one that the last change followed.
+        // Read the snapshot only after acquiring the change lock. A snapshot read earlier could be older than the one
+        // that the previous change applied.
         MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
         Snapshot = snapshot;
         if (_replicas > 0) PingSuspects(snapshot);
-        if (snapshot.Owners is not { } owners
-            || (owners.Members.SequenceEqual(before.Members) && HasGuests(before, snapshot)))
-        {
-            return;
-        }
+        if (snapshot.Owners is not { } owners) return;
+        bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasGuests(before, snapshot);
+        if (isUnchanged) return;
 
         int self = snapshot.IndexOf(before.Self.Name);
         Member me = self < 0 ? before.Self : snapshot.Members[self];
         await PublishAsync(before, Prepare(snapshot, me, before));
     }
 
-    // A replica saves what it has only if its link knows that the owner is lost, and no request may have gone there.
+    // Pings the members that the membership provider suspects. A replica preserves its entries during failover only if
+    // its own link has marked the owner as down, and there may have been no request that would detect that.
     private void PingSuspects(MembershipSnapshot snapshot)
     {
         foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
@@ -252,8 +293,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
     }
 
-    /// <summary>Gives slots other holders.</summary>
-    /// <param name="next">The states after those of the current view; the same ones: there is nothing to do.</param>
+    /// <summary>Publishes a view with new slot states and the same members.</summary>
+    /// <param name="next">
+    /// Computes the new slot states from the current view. If it returns the view's own states, nothing is published.
+    /// </param>
     public async Task ChangeAsync(Func<ClusterView, SlotStates> next)
     {
         using Change change = await BeginAsync();
@@ -272,10 +315,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         return new Change(this);
     }
 
-    /// <summary>Makes the next view, and has the observers prepare for it.</summary>
+    /// <summary>
+    /// Builds the next view from a membership snapshot, and notifies the observers that the view is about to change.
+    /// </summary>
     private ClusterView Prepare(MembershipSnapshot snapshot, Member self, ClusterView? before)
     {
-        // Alone, a member owns all slots, whatever its weight.
+        // If no member can own slots, this node owns all of them, regardless of its weight.
         MembershipSnapshot owners = snapshot.Owners
             ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { Instance = self.Instance }]);
         List<MemberLink> made = [];
@@ -298,7 +343,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
         catch
         {
-            // Nothing of it was published; the next attempt makes links of its own.
+            // The view was not published, so close its new links. The next attempt creates its own.
             made.ForEach(link => link.Close());
             throw;
         }
@@ -328,9 +373,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
         MemberLink[] left = [.. before.Links.Except(after.Links)];
-        lock (_retiring) _retired.AddRange(left);   // first: what is for all members is for them too
+        // Do this before publishing, so that broadcasts never skip a departed member that still serves slots.
+        lock (_retiring) _retired.AddRange(left);
         Volatile.Write(ref _current, after);
-        Interlocked.Increment(ref _changes);   // also a barrier for SlotGate: publish before looking at the counts
+        // This is also the full fence that SlotGate needs between publishing the view and reading the write counts.
+        Interlocked.Increment(ref _changes);
         SlotSet moved = before.Mine - after.Mine;
         await Gate.CloseAsync(moved);
         foreach (IViewObserver observer in _observers)
@@ -349,9 +396,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         foreach (MemberLink link in left) _ = RetireAsync(link);
     }
 
-    // Requests that began in an old view may still be under way to a member that left: they end within their time. And
-    // it holds its slots until it has given them away, so what is for all members is for it too. If it comes and goes
-    // again and again, its last link is enough for that.
+    // Retires the link to a departed member, and closes it later. The link stays open for the request timeout, because
+    // requests that use an old view may still be in flight. It also stays open while the member still serves slots, so
+    // that broadcasts reach the member. If a member leaves repeatedly, only its newest link is retained for that
+    // purpose.
     private async Task RetireAsync(MemberLink link)
     {
         Task ended = link.RetireAsync(Current.Find(link.Member.Name));
@@ -381,11 +429,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
     }
 
-    /// <summary>Waits, or ends at once when the node ends.</summary>
+    /// <summary>Waits for the given time. Completes early, without throwing, when the node shuts down.</summary>
     public async Task DelayAsync(TimeSpan time) =>
         await Task.Delay(time, _node.TimeProvider, _ended.Token).ConfigureAwait(Quietly);
 
-    /// <summary>A change that is under way; the next one begins when it ends.</summary>
+    /// <summary>Holds the lock that serializes view changes. Disposing it lets the next change start.</summary>
     private readonly struct Change(ViewPublisher views) : IDisposable
     {
         public void Dispose()

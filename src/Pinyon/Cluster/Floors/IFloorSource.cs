@@ -2,15 +2,21 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Cluster.Floors;
 
-/// <summary>A group whose clears other members may have missed, and the other way round.</summary>
+/// <summary>
+/// Exposes one group's invalidation watermarks, so that members can exchange them and apply the clears that they
+/// missed.
+/// </summary>
 internal interface IFloorSource
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The name of the cache group.</summary>
     string Name { get; }
 
-    /// <summary>What was cleared here, and is remembered; empty = nothing.</summary>
+    /// <summary>The group's invalidation watermarks on this node. Empty if nothing has been cleared.</summary>
     IEnumerable<PeerFloors> Floors { get; }
 
-    /// <summary>Clears what another member has cleared. Must not block or throw.</summary>
+    /// <summary>
+    /// Raises the group's invalidation watermarks to those received from another member, which invalidates the entries
+    /// that the member has cleared. Must not block or throw.
+    /// </summary>
     void Raise(PeerFloors floors);
 }

@@ -3,25 +3,30 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Cluster.Floors;
 
-/// <summary>What was cleared of all groups, as members tell each other when a lane opens (R8).</summary>
+/// <summary>
+/// Collects the invalidation watermarks of all groups on this node. Members exchange them whenever a peer connection
+/// opens.
+/// </summary>
 internal sealed class NodeFloors
 {
-    // A member that is cut off misses clears. The versions of its entries say which of them are later, so floors may be
-    // raised late, and twice:
+    // A member that is partitioned from the others misses their clears. A watermark invalidates only the entries whose
+    // versions are at or below it, so it is safe to apply a watermark late or more than once:
     //
-    //   a                               b, cut off
-    //   clear: floor 9                  x = 1, version 7
-    //                                   y = 2, version 12
-    //   lane opens: floor 9 ──────────► 7 is hidden, 12 stays
-    //   get x ────────────────────────► not found
+    //   node a                                  node b, partitioned
+    //   clear: watermark 9                      x = 1, version 7
+    //                                           y = 2, version 12
+    //   connection opens: watermark 9 ────────► x is invalidated, y stays
+    //   get x ────────────────────────────────► not found
 
     private readonly ConcurrentDictionary<string, IFloorSource> _groups = new(StringComparer.Ordinal);
 
-    /// <summary>Of all groups; empty = nothing was cleared.</summary>
+    /// <summary>The invalidation watermarks of all groups. Empty if nothing has been cleared.</summary>
     public IEnumerable<PeerFloors> All => _groups.Values.SelectMany(static group => group.Floors);
 
     public void Add(IFloorSource group) => _groups[group.Name] = group;
 
-    /// <summary>Clears what another member has cleared, if this node has the group.</summary>
+    /// <summary>
+    /// Applies invalidation watermarks received from another member. Does nothing if this node does not have the group.
+    /// </summary>
     public void Raise(PeerFloors floors) => _groups.GetValueOrDefault(floors.Group)?.Raise(floors);
 }

@@ -1,15 +1,21 @@
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>The lease of one holder, as its owner sees it. Every member may be called by many threads.</summary>
+/// <summary>
+/// The owner's record of the read lease that it grants to one other member, the lease holder. While the lease is valid,
+/// the lease holder may serve the owner's entries from its near cache. This class is thread-safe.
+/// </summary>
 internal sealed class GrantedLease
 {
-    //            ask             ask                    no renewal, or Stop
-    //   none ───────────► held ──────► held, to a later end ─────────► over ──── 10 s ───► none
-    //                      the same number                              (barred)    a new number
+    // The life cycle of a read lease:
     //
-    // A number is a promise in both directions: as long as it stays, the owner has told the holder of every write, or
-    // has waited. Once it has not, the next lease has another number, and all copies under the old one are void. So a
-    // slot that moves away and comes back brings no old copies back: another owner may have written it in between.
+    //            grant            renew                 not renewed, or stopped             10 s
+    //   none ──────────► active ─────────► active ──────────────────────────► expired ────────────► none
+    //        new number        same number, later expiry                   (no grants)
+    //
+    // As long as the lease number is unchanged, the owner has notified the lease holder of every write to a near-cached
+    // key, or has delayed the write until the lease expired. When the owner can no longer guarantee that, the next
+    // lease gets a new number, which invalidates all near-cache entries under the old one. A slot that migrates away
+    // and back therefore cannot revive old near-cache entries, which another owner may have overwritten meanwhile.
 
     private readonly Lock _lock = new();
     private ulong _number;
@@ -17,8 +23,11 @@ internal sealed class GrantedLease
     private bool _isStopped;
     private bool _isRetired;
 
-    /// <param name="holder">The member's name.</param>
-    /// <param name="index">The lowest place that no other holder has; beyond 64, holders share marks.</param>
+    /// <summary>Creates the record for a member that has not been granted a read lease yet.</summary>
+    /// <param name="holder">The name of the member that holds the lease.</param>
+    /// <param name="index">
+    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in <see cref="Mark"/>.
+    /// </param>
     public GrantedLease(string holder, int index)
     {
         Holder = holder;
@@ -31,48 +40,69 @@ internal sealed class GrantedLease
     public int Index { get; }
 
     /// <summary>
-    /// The bit by which the table of copies knows the holder. With more than 64 holders some share one, and a write is
-    /// then revoked at both: too much is revoked, never too little.
+    /// The single bit that identifies this lease holder in the near-cache tracking table. With more than 64 lease
+    /// holders, some share a bit, and an invalidation is sent to all that share it. That is wasteful but safe.
     /// </summary>
     public ulong Mark { get; }
 
-    /// <summary>How a revocation reaches the holder; null before its link exists. It may be closed.</summary>
+    /// <summary>
+    /// The link over which invalidations are sent to the lease holder. It is null until the link is created, and may be
+    /// closed.
+    /// </summary>
     public ILeaseHolder? Link { get; set; }
 
-    /// <summary>Begins a lease or renews it, counted from now.</summary>
-    /// <param name="now">The moment of answering: the holder counts from sending, so it stops earlier.</param>
-    /// <param name="fresh">The number, if one begins.</param>
-    /// <returns>No lease if the holder is barred, or a write is waiting for the end of the lease.</returns>
+    /// <summary>
+    /// Starts or renews the read lease, so that it expires one lease duration after <paramref name="now"/>.
+    /// </summary>
+    /// <param name="now">
+    /// The monotonic time of the reply, in milliseconds. The lease holder counts from when it sent the request, so the
+    /// lease expires there first.
+    /// </param>
+    /// <param name="fresh">The lease number to use if a new lease starts.</param>
+    /// <returns>
+    /// The grant. It is empty if the member has left, if its previous lease expired recently, or if a write is waiting
+    /// for the lease to expire.
+    /// </returns>
     public LeaseGrant Ask(long now, ulong fresh)
     {
         lock (_lock)
         {
             bool isHeld = now < _end;
             if (_isRetired) return default;
-            if (isHeld ? _isStopped : _number != 0 && now < _end + LeaseTimes.Bar) return default;
+            if (isHeld && _isStopped) return default;
+            bool isInCooldown = !isHeld && _number != 0 && now < _end + LeaseTimes.Bar;
+            if (isInCooldown) return default;
 
             _number = isHeld ? _number : fresh;
             _isStopped = false;
-            _end = now + LeaseTimes.Length + 1;   // `now` was rounded down, and this end must not be
+            // Add 1 ms because `now` is rounded down, and the lease must not expire early on the owner.
+            _end = now + LeaseTimes.Length + 1;
             return new LeaseGrant(_number, LeaseTimes.Length);
         }
     }
 
-    /// <summary>The lease's number if copies may be granted under it now, else 0.</summary>
+    /// <summary>
+    /// Returns the lease number if near-cache entries may be granted under this lease at time <paramref name="now"/>,
+    /// or 0 otherwise.
+    /// </summary>
     public ulong NumberAt(long now)
     {
         lock (_lock) return now < _end && !_isStopped && !_isRetired ? _number : 0;
     }
 
-    /// <summary>Whether the holder may have copies that it answers from.</summary>
+    /// <summary>
+    /// Returns true if the read lease has not expired, so the lease holder may still be serving near-cache entries.
+    /// </summary>
     public bool IsHeld(long now)
     {
         lock (_lock) return now < _end;
     }
 
-    /// <summary>Makes void what the holder copied so far, from the next reply on: slots have moved, and their
-    /// new owners do not know of the copies.</summary>
-    /// <param name="fresh">The number under which the lease goes on.</param>
+    /// <summary>
+    /// Changes the lease number, so that the lease holder invalidates its near-cache entries when it receives the next
+    /// reply. This is needed after slots migrate, because their new owners do not track those entries.
+    /// </summary>
+    /// <param name="fresh">The new lease number.</param>
     public void Renumber(ulong fresh)
     {
         lock (_lock)
@@ -81,14 +111,18 @@ internal sealed class GrantedLease
         }
     }
 
-    /// <summary>Grants nothing more: the member is gone. What it was granted lasts to its end.</summary>
+    /// <summary>
+    /// Stops all future grants because the member has left. The current lease stays valid until it expires.
+    /// </summary>
     public void Retire()
     {
         lock (_lock) _isRetired = true;
     }
 
-    /// <summary>Renews the lease no more: a revocation did not reach the holder.</summary>
-    /// <returns>When it will be over.</returns>
+    /// <summary>
+    /// Stops renewing the read lease, because an invalidation could not be delivered to the lease holder.
+    /// </summary>
+    /// <returns>The monotonic time at which the lease expires, in milliseconds.</returns>
     public long Stop()
     {
         lock (_lock)

@@ -2,15 +2,21 @@ using Pinyon.Versions;
 
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>A lease as its holder sees it: whether copies of one owner's keys may be read now.</summary>
-/// <param name="ring">The ring in which it was granted; it is void in any other.</param>
-/// <param name="number">The owner's number for it.</param>
-/// <param name="id">This node's own number: no two leases share one, so a copy can name its lease.</param>
+/// <summary>
+/// A read lease that this node holds from one owner. While it is valid, this node may serve that owner's entries from
+/// the near cache.
+/// </summary>
+/// <param name="ring">
+/// The ring checksum under which the lease was granted. The lease is invalid under any other checksum.
+/// </param>
+/// <param name="number">The lease number that the owner assigned.</param>
+/// <param name="id">
+/// An ID that is unique among all leases on this node, by which a near-cache entry refers to its lease.
+/// </param>
 internal sealed class HeldLease(ulong ring, ulong number, long id)
 {
-    // The end counts from *sending* the request that was answered with the lease, while the owner counts from
-    // answering, which is later. A hundredth is taken off because two clocks do not run alike. So the lease ends here
-    // first.
+    // The lease must expire on this node before it expires on the owner. This node therefore counts from when it sent
+    // the request, while the owner counts from its later reply. This node also subtracts 1% to allow for clock drift.
 
     private long _end;
     private long _askAt;
@@ -23,25 +29,36 @@ internal sealed class HeldLease(ulong ring, ulong number, long id)
 
     public long Id { get; } = id;
 
-    /// <summary>Whether copies under it are valid at this moment.</summary>
+    /// <summary>
+    /// Returns true if the lease has neither expired nor been replaced, so its near-cache entries may be served.
+    /// </summary>
     public bool IsHeld(long now) => now < Volatile.Read(ref _end) && !_isReplaced;
 
-    /// <summary>Ends it early: the owner has granted another one.</summary>
+    /// <summary>Invalidates this lease before it expires, because the owner has granted a new one.</summary>
     public void Replace() => _isReplaced = true;
 
-    /// <summary>Whether a third of its time has passed, so that it should be renewed.</summary>
+    /// <summary>Returns true if the lease should be renewed, because a third of its duration has passed.</summary>
     public bool IsDue(long now) => now >= Volatile.Read(ref _askAt);
 
-    /// <summary>Whether a copy under it was read recently.</summary>
+    /// <summary>
+    /// Returns true if a near-cache entry under this lease was read within the last <see cref="LeaseTimes.Idle"/>
+    /// milliseconds.
+    /// </summary>
     public bool IsUsed(long now) => now - Volatile.Read(ref _usedAt) < LeaseTimes.Idle;
 
-    /// <summary>Notes that it is worth renewing. Writes to shared memory once a second at most.</summary>
+    /// <summary>
+    /// Records that a near-cache entry under this lease was read, so that the lease keeps being renewed. To avoid
+    /// contention, the timestamp is updated at most once per second.
+    /// </summary>
     public void Use(long now)
     {
         if (now - Volatile.Read(ref _usedAt) >= LeaseTimes.Length) Volatile.Write(ref _usedAt, now);
     }
 
-    /// <summary>The owner granted it, counted from sending a request. Grants may arrive in any order.</summary>
+    /// <summary>
+    /// Extends the lease to <paramref name="milliseconds"/> after <paramref name="sentAt"/>, the time at which the
+    /// request was sent. Never shortens the lease, because grants can arrive out of order.
+    /// </summary>
     public void Extend(long sentAt, long milliseconds)
     {
         long counted = Math.Min(milliseconds, LeaseTimes.Length);

@@ -1,26 +1,37 @@
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>The leases that this node gets from one owner, one after the other (R4).</summary>
-/// <param name="counts">The numbers of all leases of this node, and how many were lost.</param>
+/// <summary>
+/// Tracks the current read lease that this node holds from one owner, and replaces it when the owner grants a new one.
+/// </summary>
+/// <param name="counts">The node-wide counters that issue lease IDs and count lost leases.</param>
 internal sealed class HeldLeases(LeaseCounts counts)
 {
     private HeldLease? _current;
 
-    /// <summary>The lease, if copies under it are valid now.</summary>
+    /// <summary>
+    /// Returns the current read lease if it is unexpired and was granted under the given ring checksum, or null
+    /// otherwise.
+    /// </summary>
     public HeldLease? Find(ulong ring, long now) =>
         Volatile.Read(ref _current) is { } lease && lease.Ring == ring && lease.IsHeld(now) ? lease : null;
 
-    /// <summary>Whether a request to the owner should ask for a lease: a new one, or more of the one that is
-    /// held.</summary>
+    /// <summary>
+    /// Returns true if the next request to the owner should ask for a read lease, because there is none for this ring
+    /// checksum or the current one is due for renewal.
+    /// </summary>
     public bool IsDue(ulong ring, long now) =>
         Volatile.Read(ref _current) is not { } lease || lease.Ring != ring || lease.IsDue(now);
 
-    /// <summary>Takes the lease that a reply of the owner carries.</summary>
-    /// <param name="ring">The ring in which the owner was asked.</param>
-    /// <param name="grant">The lease, with a number.</param>
-    /// <param name="sentAt">When the request was sent.</param>
-    /// <param name="now">Milliseconds.</param>
-    /// <returns>The lease that copies in the same reply belong to; null if the reply is an old one.</returns>
+    /// <summary>
+    /// Applies the read lease grant in a reply from the owner, by extending the current lease or replacing it.
+    /// </summary>
+    /// <param name="ring">The ring checksum with which the request was sent.</param>
+    /// <param name="grant">The grant from the reply. Its lease number must not be 0.</param>
+    /// <param name="sentAt">The monotonic time at which the request was sent, in milliseconds.</param>
+    /// <param name="now">The current monotonic time, in milliseconds.</param>
+    /// <returns>
+    /// The lease that covers the entries in the same reply, or null if the reply belongs to an older lease.
+    /// </returns>
     public HeldLease? Take(ulong ring, LeaseGrant grant, long sentAt, long now)
     {
         while (true)
@@ -30,11 +41,12 @@ internal sealed class HeldLeases(LeaseCounts counts)
             {
                 if (known.Number == grant.Number) return Extended(known, grant, sentAt);
 
-                // Numbers grow, but an owner that restarted with an earlier clock begins below.
+                // A lower lease number indicates a delayed reply. It is ignored only while the current lease is valid,
+                // because an owner that restarted with an earlier clock also issues lower numbers.
                 if (known.Number > grant.Number && known.IsHeld(now)) return null;
             }
 
-            // Copies kept under the lease before, here or in another ring, are void: its id does not come back.
+            // The new lease gets an ID that was never used, which invalidates all near-cache entries of earlier leases.
             var fresh = new HeldLease(ring, grant.Number, counts.NextId());
             if (Interlocked.CompareExchange(ref _current, fresh, known) == known)
             {
@@ -45,10 +57,12 @@ internal sealed class HeldLeases(LeaseCounts counts)
         }
     }
 
-    /// <summary>Drops a lease that is over.</summary>
-    /// <param name="ring">The current ring.</param>
-    /// <param name="now">Milliseconds.</param>
-    /// <returns>Whether the owner should be asked to renew it without waiting for a look-up that asks.</returns>
+    /// <summary>
+    /// Discards the current read lease if it has expired, and checks whether it needs a background renewal.
+    /// </summary>
+    /// <param name="ring">The current ring checksum.</param>
+    /// <param name="now">The current monotonic time, in milliseconds.</param>
+    /// <returns>True if the lease is valid, recently used and due for renewal.</returns>
     public bool Tick(ulong ring, long now)
     {
         if (Volatile.Read(ref _current) is not { } lease) return false;

@@ -2,10 +2,13 @@ using Pinyon.Peers;
 
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>How a revocation reaches the holder of a lease.</summary>
+/// <summary>The connection over which an owner sends near-cache invalidations to the holder of a read lease.</summary>
 internal interface ILeaseHolder
 {
-    /// <summary>Whether the holder is gone: only its lease can be waited for.</summary>
+    /// <summary>
+    /// Whether the link to the lease holder is closed. If so, invalidations cannot be sent, and a write must wait for
+    /// the read lease to expire.
+    /// </summary>
     bool IsClosed { get; }
 
     /// <inheritdoc cref="IPeer.AskAsync"/>

@@ -2,12 +2,14 @@ using Pinyon.Observation;
 
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>What the leases that a node holds from all owners share: their numbers, and how many were lost.</summary>
+/// <summary>Issues unique IDs for the read leases that this node holds, and counts the leases that were lost.</summary>
 internal sealed class LeaseCounts
 {
     private long _ids;
 
-    /// <summary>Leases that ended while copies under them were being read.</summary>
+    /// <summary>
+    /// The number of read leases that expired or were replaced while their near-cache entries were in use.
+    /// </summary>
     public Counter Lost { get; } = new();
 
     public long NextId() => Interlocked.Increment(ref _ids);

@@ -2,10 +2,15 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>What an owner grants a holder with a reply: copies stay valid, counted from sending the request.</summary>
+/// <summary>
+/// A read lease as an owner returns it in a reply. It allows the requester to serve the owner's entries from its near
+/// cache for a limited time.
+/// </summary>
 /// <param name="Number">
-/// Which lease. It stays the same as long as the lease is renewed without a gap; 0 = there is none.
+/// The lease number, which stays the same while the lease is renewed without a gap. 0 means that no lease was granted.
 /// </param>
-/// <param name="Milliseconds">For how long; 0 = the time granted before is not extended.</param>
+/// <param name="Milliseconds">
+/// The lease duration, counted from when the request was sent. 0 means that the existing lease is not extended.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct LeaseGrant(ulong Number, long Milliseconds);

@@ -1,20 +1,23 @@
 namespace Pinyon.Cluster.Leases;
 
-/// <summary>How long leases last, in milliseconds of a monotonic clock (R4).</summary>
+/// <summary>The durations that govern read leases, in milliseconds of a monotonic clock.</summary>
 internal static class LeaseTimes
 {
     /// <summary>
-    /// A lease. A longer one costs fewer renewals and survives longer pauses of a holder, at the expense of writes that
-    /// wait for a silent holder, and of how long copies from an owner that left may still be read.
+    /// The duration of a read lease, in milliseconds. A longer lease needs fewer renewals and survives longer pauses of
+    /// the lease holder. In exchange, writes wait longer for an unresponsive lease holder, and near-cache entries from
+    /// a departed owner can be served for longer.
     /// </summary>
     public const long Length = 1000;
 
     /// <summary>
-    /// How long a holder that let its lease run out gets no other: a holder that falls silent again and again makes
-    /// writes wait once in this time at most.
+    /// How long a member is refused a new read lease after its lease has expired, in milliseconds. A member that
+    /// repeatedly becomes unresponsive can therefore delay writes at most once in this period.
     /// </summary>
     public const long Bar = 10_000;
 
-    /// <summary>How long a holder keeps renewing a lease under which nothing is read.</summary>
+    /// <summary>
+    /// How long a lease holder keeps renewing a read lease after the last near-cache read under it, in milliseconds.
+    /// </summary>
     public const long Idle = 10_000;
 }

@@ -2,22 +2,31 @@ using Pinyon.Versions;
 
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>Lets news of a change arrive before this node serves a slot that it does not hold (R1).</summary>
-/// <param name="time">This node's clock.</param>
-/// <param name="requestTimeout">The wait takes a third of it at most.</param>
+/// <summary>
+/// Briefly prevents this node from serving redirected requests for slots that it does not own, so that a pending
+/// membership change has time to reach this node.
+/// </summary>
+/// <param name="time">This node's monotonic clock.</param>
+/// <param name="requestTimeout">
+/// The request timeout. The delay is a third of this timeout, but at most one second.
+/// </param>
 internal sealed class NewsWait(MonotonicTime time, TimeSpan requestTimeout)
 {
-    // A final request for another member's slot has one of two causes:
+    // A request that was already redirected once can arrive for another member's slot for two reasons:
     //
-    //   this node's list is behind     Another member holds the slot. A read here would miss its entry, and an
-    //                                  increment would start at zero and replace it.
-    //   the lists differ for good      No member holds it, and the request would fail for ever.
+    // 1. This node's member list is out of date. Another member still serves the slot, so a read here would miss its
+    //    entry, and an increment would start at zero and overwrite it. The request must not be served yet.
+    // 2. The member lists differ permanently. No member serves the slot, so the request would fail forever unless this
+    //    node serves it.
     //
-    // Only time tells them apart. Each table has its own wait, so the first cause ends it early.
+    // Only waiting distinguishes the two. Each slot table has its own delay, so in the first case the view change ends
+    // the delay early.
 
     private const long LongestWait = 1000;
 
-    /// <summary>After this many milliseconds without such a request, the next one starts a new wait.</summary>
+    /// <summary>
+    /// The number of milliseconds without a redirected request after which the next one starts a new delay.
+    /// </summary>
     private const long QuietTime = 10_000;
 
     private readonly long _wait = Math.Min(LongestWait, (long)requestTimeout.TotalMilliseconds / 3);
@@ -25,8 +34,8 @@ internal sealed class NewsWait(MonotonicTime time, TimeSpan requestTimeout)
     private long _first;
     private long _last = -QuietTime;
 
-    /// <summary>Notes a final request for another member's slot.</summary>
-    /// <returns>Whether it is too early to serve it.</returns>
+    /// <summary>Records the arrival of a redirected request for another member's slot.</summary>
+    /// <returns>True if the convergence delay is still running, so the request must not be served here yet.</returns>
     public bool Defers()
     {
         lock (_lock)

@@ -1,18 +1,27 @@
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>Keeps the calls of several senders together below a rate.</summary>
-/// <param name="bytesPerSecond">The rate; 0 = there is no limit.</param>
-/// <param name="time">The clock.</param>
+/// <summary>
+/// Limits the combined throughput of several senders to a number of bytes per second. Each sender reports its bytes and
+/// then waits. This class is thread-safe.
+/// </summary>
+/// <param name="bytesPerSecond">The maximum rate, or 0 for no limit.</param>
+/// <param name="time">The time provider for measuring and waiting.</param>
 internal sealed class Pace(long bytesPerSecond, TimeProvider time)
 {
-    /// <summary>How much of a pause the next calls may make up for: timers are late, and calls take time.</summary>
+    /// <summary>
+    /// The maximum idle time that is credited to later sends. The credit compensates for late timers and for the
+    /// duration of the calls themselves.
+    /// </summary>
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
 
     private readonly long _start = time.GetTimestamp();
     private readonly Lock _lock = new();
     private TimeSpan _paidAt;
 
-    /// <summary>Waits for as long as bytes that were just sent take at this rate, after those of all others.</summary>
+    /// <summary>
+    /// Charges <paramref name="bytes"/> against the rate limit, and waits until the rate allows for them and for all
+    /// bytes charged earlier.
+    /// </summary>
     public Task PayAsync(long bytes, CancellationToken cancellationToken)
     {
         if (bytesPerSecond == 0) return Task.CompletedTask;

@@ -2,31 +2,35 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>The gate that writes pass: when a slot changes hands, none that began before is acknowledged
-/// after.</summary>
+/// <summary>
+/// A per-slot write barrier. It lets a view change wait for the in-flight writes to slots that this node stops serving,
+/// so that no write is applied or acknowledged after its slot has migrated.
+/// </summary>
 internal sealed class SlotGate
 {
-    // A write may wait a second for the leases of silent holders. If its slot moved in the meantime, it must neither be
-    // applied to a slot that this node no longer owns, nor be acknowledged after the slot's entries were handed on:
+    // A write can wait up to a second for the read leases of unresponsive members. If its slot migrates meanwhile, the
+    // write must not be applied here, and must not be acknowledged after the slot's entries have been sent to the new
+    // owner. Each slot therefore has an epoch and a count of the writes that entered in that epoch:
     //
-    //   write                                         change of view
-    //   Enter: count the write in the slot's epoch
-    //   is the slot mine, by the current view?        publish the new view
-    //   revoke copies …                               Close: begin another epoch in the slots that moved,
-    //   under the key's lock: is it the same epoch?          then wait for the writes of the last one
+    //   write                                          view change
+    //   enter: count the write in the slot's epoch
+    //   check that the current view serves the slot    publish the new view
+    //   invalidate near caches                         drain: start a new epoch in each lost slot,
+    //   under the key's lock: is the epoch unchanged?         then wait for the previous epoch's writes
     //     yes: apply, replicate, acknowledge
-    //     no:  moved
-    //   Exit: count it no longer  ─────────────────►  the slot is quiet: its entries may be handed on or dropped
+    //     no:  reply `moved`
+    //   exit: decrement the count ───────────────────► the slot's entries may now be migrated or dropped
     //
-    // A write counts itself before it looks at the view, and a change publishes the view before it takes the counts,
-    // with a full fence in between on both sides. So either the write sees the new view, or the change sees the write.
+    // A write increments the count before it reads the view, and a view change publishes the view before it reads the
+    // counts, with a full fence in between on both sides. So either the write sees the new view, or the view change
+    // sees the write.
     //
-    // Only writes of the last epoch are waited for. Those that enter later may go on without end: calls that another
-    // member redirected here are served whatever this node believes (R1).
+    // Only the writes of the previous epoch are awaited. Later writes may keep arriving indefinitely, because requests
+    // that another member has redirected here are served regardless of this node's view.
     //
-    // Two interlocked operations for each write, on one word for each of the 16,384 slots (128 KiB in all):
+    // A write costs two interlocked operations. Each of the 16,384 slots has one 64-bit word (128 KiB in total):
     //
-    //   epoch (32 bits)  writes under way that entered in it (32 bits)
+    //   epoch (high 32 bits) | in-flight writes that entered in this epoch (low 32 bits)
 
     private const int CountBits = 32;
 
@@ -34,14 +38,20 @@ internal sealed class SlotGate
     private TaskCompletionSource? _quiet;
     private int _leaving;
 
-    /// <summary>Counts a write. Look at the view only after this, and call <see cref="Exit"/> once.</summary>
-    /// <returns>The slot's epoch, which goes with the write.</returns>
+    /// <summary>
+    /// Registers an in-flight write to the slot. Read the cluster view only after this call, and call
+    /// <see cref="Exit"/> exactly once when the write finishes.
+    /// </summary>
+    /// <returns>The slot's current epoch, to be passed to <see cref="IsOpen"/> and <see cref="Exit"/>.</returns>
     public int Enter(int slot) => EpochOf(Interlocked.Increment(ref _slots[slot]));
 
-    /// <summary>Whether the slot has not changed hands since a write entered. Ask under the key's lock.</summary>
+    /// <summary>
+    /// Returns true if the slot is still in the <paramref name="epoch"/> in which a write entered, which means that the
+    /// slot has not migrated since. Call this while holding the key's lock.
+    /// </summary>
     public bool IsOpen(int slot, int epoch) => EpochOf(Volatile.Read(ref _slots[slot])) == epoch;
 
-    /// <summary>The write was acknowledged, or refused.</summary>
+    /// <summary>Unregisters an in-flight write after it has been acknowledged or rejected.</summary>
     public void Exit(int slot, int epoch)
     {
         ref ulong word = ref _slots[slot];
@@ -53,12 +63,15 @@ internal sealed class SlotGate
             seen = found;
         }
 
-        // Its epoch was closed: it is one of those that are waited for.
+        // The write's epoch has ended, so a view change is waiting for this write. The last such write signals it.
         if (Interlocked.Decrement(ref _leaving) == 0) Volatile.Read(ref _quiet)?.TrySetResult();
     }
 
-    /// <summary>Completes when no write that entered before is under way. One call at a time.</summary>
-    /// <param name="moved">Slots that this node does not own in the view that was just published.</param>
+    /// <summary>
+    /// Starts a new epoch in each of the given slots, and completes when all writes that entered those slots earlier
+    /// have exited. Calls must not overlap.
+    /// </summary>
+    /// <param name="moved">The slots that this node stopped serving in the view that was just published.</param>
     public Task CloseAsync(SlotSet moved)
     {
         var quiet = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -66,12 +79,14 @@ internal sealed class SlotGate
         int entered = 0;
         foreach (int slot in moved) entered += NextEpoch(ref _slots[slot]);
 
-        // Writes that left since were counted below zero, so the number is zero here only if all did.
+        // Writes that exited during the loop have already decremented the counter below zero, so the sum is zero only
+        // if all of them have exited.
         if (Interlocked.Add(ref _leaving, entered) == 0) quiet.TrySetResult();
         return quiet.Task;
     }
 
-    /// <returns>How many writes of the last epoch are under way.</returns>
+    /// <summary>Atomically increments the epoch in a slot's word and resets its write count.</summary>
+    /// <returns>The number of writes from the previous epoch that are still in flight.</returns>
     private static int NextEpoch(ref ulong word)
     {
         ulong seen = Volatile.Read(ref word);

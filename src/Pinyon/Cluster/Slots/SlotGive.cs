@@ -4,19 +4,26 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>What a member says with <see cref="PeerOperation.Give"/>: it offers slots to the receiver, or gives them
-/// when all that is in them is there (R7).</summary>
-/// <param name="Slots">The slots.</param>
-/// <param name="Sender">Its name.</param>
-/// <param name="Receiver">The instance of the receiver that has all of them; 0: they are only offered.</param>
-/// <param name="IsLeaving">Whether the sender is leaving.</param>
+/// <summary>
+/// The message that the source of a slot migration sends to the target (<see cref="PeerOperation.Give"/>). It either
+/// offers slots, or transfers their ownership once the target has all their entries.
+/// </summary>
+/// <param name="Slots">The slots that are offered or transferred.</param>
+/// <param name="Sender">The name of the source node.</param>
+/// <param name="Receiver">
+/// The run ID of the target process that has received the entries, or 0 if the slots are only being offered.
+/// </param>
+/// <param name="IsLeaving">Whether the source node is leaving the cluster.</param>
 internal readonly record struct SlotGive(SlotSet Slots, string Sender = "", ulong Receiver = 0, bool IsLeaving = false)
 {
     /// <inheritdoc cref="SlotTake.Side"/>
     public uint Side { get; init; }
 
-    /// <summary>Not 0: the receiver went off the sender's list this many milliseconds ago, and the sender has forgotten
-    /// removals that it made since in these slots of <see cref="Group"/>.</summary>
+    /// <summary>
+    /// The number of milliseconds since the sender removed the receiver from its member list, or 0 for a normal
+    /// request. A nonzero value warns that the sender has dropped tombstones from that period in these slots of
+    /// <see cref="Group"/>, so the receiver's old entries could resurrect removed keys.
+    /// </summary>
     public long Away { get; init; }
 
     public string Group { get; init; } = PinyonNodeOptions.DefaultGroup;
@@ -35,9 +42,15 @@ internal readonly record struct SlotGive(SlotSet Slots, string Sender = "", ulon
         };
     }
 
-    /// <param name="ring">Of the sender.</param>
-    /// <param name="clock">Of the sender, at the first attempt.</param>
-    /// <param name="notAfter">When the sender takes them back.</param>
+    /// <summary>Encodes this migration message as a peer request.</summary>
+    /// <param name="ring">The sender's ring checksum.</param>
+    /// <param name="clock">
+    /// The sender's clock at the first attempt. Retries repeat the value, so that the receiver can recognize them.
+    /// </param>
+    /// <param name="notAfter">
+    /// The clock value after which the receiver must reject the request, because the sender may then resume serving the
+    /// slots.
+    /// </param>
     public PeerRequest ToRequest(ulong ring, ulong clock, ulong notAfter)
     {
         uint flags = (Side << 1) | (IsLeaving ? 1u : 0);

@@ -1,17 +1,22 @@
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>What a node is to a slot; <see cref="SlotStates"/> shows the way from one to the next.</summary>
+/// <summary>The state of a slot on this node. <see cref="SlotStates"/> describes the transitions.</summary>
 internal enum SlotState : byte
 {
-    /// <summary>It is another member's.</summary>
+    /// <summary>The slot belongs to another member.</summary>
     Others,
 
-    /// <summary>This node serves it, and has all of it.</summary>
+    /// <summary>This node is the slot's current owner: it serves the slot and has all of its entries.</summary>
     Held,
 
-    /// <summary>This node shall own it, and another member may hold it.</summary>
+    /// <summary>
+    /// The slot is assigned to this node, but its entries have not arrived yet, and another member may still be serving
+    /// it.
+    /// </summary>
     Awaited,
 
-    /// <summary>This node held it a moment ago, and another member does now.</summary>
+    /// <summary>
+    /// This node has recently migrated the slot to another member, and redirects all requests for it.
+    /// </summary>
     Given,
 }

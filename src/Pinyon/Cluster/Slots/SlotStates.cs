@@ -3,39 +3,55 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>Immutable: what this node is to each slot in one view.</summary>
+/// <summary>
+/// An immutable map from each slot to its <see cref="SlotState"/> on this node, for one cluster view.
+/// </summary>
 internal sealed class SlotStates
 {
-    // The table says who shall own a slot; its holder serves it, and has all of it. When the two differ, the holder
-    // brings everything to the owner, and then gives it the slot (SlotGives, SlotTakes):
+    // The slot table names each slot's assigned owner. The current owner is the member that serves the slot and has all
+    // of its entries. When the two differ, the current owner sends the entries to the assigned owner and then transfers
+    // the slot (see SlotGives and SlotTakes):
     //
-    //            the table gives it to this node              its holder gives it, or no member has it
-    //   other's ───────────────────────────────► awaited ───────────────────────────────► held
-    //      ▲                                                                                │  this node gives it
-    //      └──────────────────────────────────── given ◄────────────────────────────────────┘  to the next holder
-    //        when no request of before is under way
+    //              assigned to this node                  transferred here, or no member serves it
+    //   Remote ─────────────────────────► Importing ──────────────────────────────────────► Serving
+    //      ▲                                                                                   │
+    //      └───────────────────────────── Migrated ◄───────────────────────────────────────────┘
+    //        earlier requests have finished            this node transfers the slot
     //
-    //   held      answered, whatever the table says
-    //   awaited   moved, to the holder as far as it is known; else to this node itself, which means "in a moment"
-    //   given     moved, also if the request is final: the next holder has all, and this node what is left
-    //   other's   moved to the owner by the table; answered if the request is final (R1), unless it may be on its way
+    // The state determines how a request for the slot is handled:
     //
-    // After a split several members hold a slot. If one of them has brought what it had, and the table names another
-    // owner before the others have, this node holds the slot: what was brought is nowhere else, and has to go on.
+    //   Serving     Served, regardless of the slot table.
+    //   Importing   Redirected to the current owner if known; otherwise to this node, which means "retry shortly".
+    //   Migrated    Redirected, even if it was redirected before, because only the new owner has all entries.
+    //   Remote      Redirected to the assigned owner. A request that was redirected before is served here, unless
+    //               the slot may be migrating.
+    //
+    // After a network partition, a slot can have several current owners. If only some of them have sent their entries
+    // when the slot is reassigned again, this node starts serving the slot. The entries that it has received exist
+    // nowhere else, and must be migrated onward.
 
-    private readonly SlotSet _held, _awaited, _given;
+    private readonly SlotSet _held;
+    private readonly SlotSet _awaited;
+    private readonly SlotSet _given;
 
-    /// <summary>Awaited slots of which one of several holders has brought what it had, or for which this node has
-    /// stood in.</summary>
+    /// <summary>
+    /// The importing slots for which this node already has some entries, either from one of several current owners or
+    /// from serving as a fallback node.
+    /// </summary>
     private readonly SlotSet _parts;
 
-    /// <summary>Slots that other members hold than the table says, as far as these are known: few, if any.</summary>
+    /// <summary>
+    /// The known current owners of slots that are not served by their assigned owner. Usually empty or very short.
+    /// </summary>
     private readonly ImmutableArray<(Member Holder, SlotSet Slots)> _holders;
 
-    /// <summary>The states in the first view of a node.</summary>
-    /// <param name="slots">The table.</param>
-    /// <param name="self">The place of this node in it; negative if it owns nothing.</param>
-    /// <param name="first">Its own slots are held, or awaited.</param>
+    /// <summary>Creates the slot states for a node's first view.</summary>
+    /// <param name="slots">The slot table.</param>
+    /// <param name="self">This node's index in the slot table, or a negative number if it owns no slots.</param>
+    /// <param name="first">
+    /// The initial state of the slots assigned to this node: <see cref="SlotState.Held"/> or
+    /// <see cref="SlotState.Awaited"/>.
+    /// </param>
     public SlotStates(SlotTable slots, int self, SlotState first)
     {
         SlotSet own = slots.At(self, rank: 0);
@@ -53,24 +69,38 @@ internal sealed class SlotStates
         SlotSet spare,
         ImmutableArray<(Member, SlotSet)> holders)
     {
-        (_held, _awaited, _given, _parts, _holders) = (held, awaited, given, parts & awaited, holders);
+        _held = held;
+        _awaited = awaited;
+        _given = given;
+        _parts = parts & awaited;
+        _holders = holders;
         Spare = spare - held - awaited;
     }
 
-    /// <summary>Slots in whose order this node has moved back from a replica's place. It keeps their entries for now,
-    /// also in groups that have fewer replicas than its new place needs (R9).</summary>
+    /// <summary>
+    /// The slots for which this node is a spare replica: it was a replica until a membership change moved it down the
+    /// preference list. It retains their entries temporarily, even in groups whose replica count no longer covers its
+    /// rank.
+    /// </summary>
     public SlotSet Spare { get; }
 
-    public SlotState this[int slot] =>
-        _held.Contains(slot) ? SlotState.Held
-        : _awaited.Contains(slot) ? SlotState.Awaited
-        : _given.Contains(slot) ? SlotState.Given
-        : SlotState.Others;
+    public SlotState this[int slot]
+    {
+        get
+        {
+            if (_held.Contains(slot)) return SlotState.Held;
+            if (_awaited.Contains(slot)) return SlotState.Awaited;
+            return _given.Contains(slot) ? SlotState.Given : SlotState.Others;
+        }
+    }
 
-    /// <summary>Whether this node answers for a slot.</summary>
+    /// <summary>Returns true if this node currently serves the slot.</summary>
     public bool IsHeld(int slot) => _held.Contains(slot);
 
-    /// <summary>The member that holds a slot although the table names another one; null: none is known.</summary>
+    /// <summary>
+    /// Returns the member that is known to serve the slot in spite of the slot table, as during a migration, or null if
+    /// none is known.
+    /// </summary>
     public Member? HolderOf(int slot)
     {
         foreach ((Member holder, SlotSet slots) in _holders)
@@ -81,7 +111,7 @@ internal sealed class SlotStates
         return null;
     }
 
-    /// <summary>All slots in a state.</summary>
+    /// <summary>Returns all slots that are in the given state.</summary>
     public SlotSet In(SlotState state) => state switch
     {
         SlotState.Held => _held,
@@ -90,10 +120,13 @@ internal sealed class SlotStates
         _ => SlotSet.All - _held - _awaited - _given,
     };
 
-    /// <summary>The states after members have changed.</summary>
-    /// <param name="slots">The next table.</param>
-    /// <param name="self">The place of this node in it; negative if it owns nothing.</param>
-    /// <param name="displaced">Slots that become <see cref="Spare"/>.</param>
+    /// <summary>
+    /// Returns the slot states for the next view, after a membership change. Newly assigned slots become importing
+    /// slots, and served slots stay served until they are migrated.
+    /// </summary>
+    /// <param name="slots">The slot table of the next view.</param>
+    /// <param name="self">This node's index in that table, or a negative number if it owns no slots.</param>
+    /// <param name="displaced">The slots for which this node becomes a spare replica (see <see cref="Spare"/>).</param>
     public SlotStates Follow(SlotTable slots, int self, SlotSet displaced)
     {
         SlotSet own = slots.At(self, rank: 0);
@@ -107,18 +140,21 @@ internal sealed class SlotStates
             holders: []);
     }
 
-    /// <summary>The same after one of several holders has brought what it had of some awaited slots.</summary>
+    /// <summary>
+    /// Returns a copy that marks <paramref name="slots"/> as partly imported. After a network partition a slot can have
+    /// several current owners, and only some of them have sent their entries so far.
+    /// </summary>
     public SlotStates WithPartOf(SlotSet slots) =>
         slots.IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts | slots, Spare, _holders);
 
-    /// <summary>The same after some slots have ceased to be <see cref="Spare"/>.</summary>
+    /// <summary>Returns a copy in which this node is no longer a spare replica for <paramref name="slots"/>.</summary>
     public SlotStates WithoutSpare(SlotSet slots) =>
         (slots & Spare).IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts, Spare - slots, _holders);
 
-    /// <summary>The same with some slots in another state.</summary>
-    /// <param name="slots">The slots.</param>
-    /// <param name="state">Their state.</param>
-    /// <param name="holder">The member that holds them, if it is another one and known.</param>
+    /// <summary>Returns a copy in which <paramref name="slots"/> have the given state.</summary>
+    /// <param name="slots">The slots to change.</param>
+    /// <param name="state">The new state of the slots.</param>
+    /// <param name="holder">The other member that currently serves the slots, if known.</param>
     public SlotStates With(SlotSet slots, SlotState state, Member? holder = null)
     {
         if (slots.IsEmpty) return this;

@@ -4,23 +4,33 @@ using Pinyon.Routing;
 
 namespace Pinyon.Cluster.Slots;
 
-/// <summary>What a member says with <see cref="PeerOperation.Take"/>: it asks which of some slots the receiver has, and
-/// wants them (R7).</summary>
-/// <param name="Slots">The slots.</param>
-/// <param name="Sender">Its name; empty: it only asks, and wants none.</param>
-/// <param name="Instance">Which instance of the sender it is.</param>
-/// <param name="IsStarting">Whether it is starting, and has nothing yet.</param>
+/// <summary>
+/// The message with which a node asks another member which of some slots that member serves, and requests their
+/// migration (<see cref="PeerOperation.Take"/>).
+/// </summary>
+/// <param name="Slots">The slots that the sender is asking about.</param>
+/// <param name="Sender">
+/// The sender's name, or an empty string if the message is only a query and requests no migration.
+/// </param>
+/// <param name="Instance">The sender's run ID.</param>
+/// <param name="IsStarting">Whether the sender has just started and has no entries yet.</param>
 internal readonly record struct SlotTake(
     SlotSet Slots, string Sender = "", ulong Instance = 0, bool IsStarting = false)
 {
-    /// <summary>Not 0: the receiver was off the sender's list for longer than a tombstone lives.</summary>
+    /// <summary>
+    /// The rank of the sender's side of a network partition (its member count, with a tie-breaker), which decides the
+    /// side that drops its old entries. It is 0 unless the receiver was missing from the sender's member list for
+    /// longer than the tombstone lifetime.
+    /// </summary>
     public uint Side { get; init; }
 
-    /// <summary>Those of the slots that no member held when the sender started; null if it does not know yet, or has
-    /// said so already.</summary>
+    /// <summary>
+    /// The requested slots that no member was serving when the sender started. Null if the sender does not know them
+    /// yet, or has already reported them.
+    /// </summary>
     public SlotSet? Unheld { get; init; }
 
-    /// <summary>Milliseconds since the sender started.</summary>
+    /// <summary>The sender's uptime, in milliseconds.</summary>
     public long Age { get; init; }
 
     public static SlotTake Of(PeerRequest request)
