@@ -7,21 +7,21 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer scrapes."
+          summary: "{{ $labels.instance }} is not responding to scrapes."
 
       - alert: PinyonMemberUnreachable
         expr: pinyon_links{pinyon_state="down"} > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pinyon_node }} cannot reach a member. Its keys can be stale, and their updates fail."
+          summary: "{{ $labels.pinyon_node }} cannot reach a member. That member's keys can be stale, and updates fail."
 
       - alert: PinyonMembersDisagree
-        expr: rate(pinyon_peer_other_rings_total[2m]) > 0
+        expr: rate(pinyon_peer_ring_mismatches_total[2m]) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.pinyon_node }} has another list of members than others. Reads can be stale."
+          summary: "{{ $labels.pinyon_node }} and other nodes use different member lists. Reads can be stale."
 
       - alert: PinyonRequestsFail
         expr: >-
@@ -50,22 +50,22 @@ groups:
         annotations:
           summary: "{{ $labels.pinyon_group }} needs more memory on {{ $labels.pinyon_node }}."
 
-      - alert: PinyonHandoffStuck
-        expr: pinyon_handoff_leaving > 0 and rate(pinyon_handoff_bytes_total[5m]) == 0
+      - alert: PinyonMigrationStuck
+        expr: pinyon_migration_slots_migrating > 0 and rate(pinyon_migration_bytes_total[5m]) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pinyon_node }} has slots of other members, and makes no progress in handing them over."
+          summary: "{{ $labels.pinyon_node }} has slots to migrate, but the migration is making no progress."
 
       - alert: PinyonReplicasBehind
-        expr: rate(pinyon_replicas_skipped_total[2m]) > 0
+        expr: rate(pinyon_replication_skipped_total[2m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Replicas miss writes of {{ $labels.pinyon_node }}, which would be lost with that node."
+          summary: "Replicas are missing writes from {{ $labels.pinyon_node }}. They would be lost if it failed."
 
       - alert: PinyonClocksDiffer
         expr: rate(pinyon_clocks_ahead_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A member's clock is more than a minute ahead of that of {{ $labels.pinyon_node }}."
+          summary: "A member's clock is more than a minute ahead of the clock of {{ $labels.pinyon_node }}."

@@ -5,19 +5,20 @@ using System.Net;
 namespace Pinyon;
 
 /// <summary>
-/// A host and a TCP port, written <c>host:port</c>; an IPv6 address stands in brackets, <c>[::1]:7946</c>.
+/// A host and a TCP port, written as <c>host:port</c>. An IPv6 address is enclosed in brackets, as in
+/// <c>[::1]:7946</c>.
 /// </summary>
-/// <param name="Host">A host name in ASCII, or an IP address without brackets.</param>
-/// <param name="Port">1 to 65535.</param>
+/// <param name="Host">An ASCII host name, or an IP address without brackets.</param>
+/// <param name="Port">The TCP port, from 1 to 65535.</param>
 public readonly record struct HostPort(string Host, int Port)
 {
-    /// <summary>The longest name that DNS has.</summary>
+    /// <summary>The maximum length of a DNS name, in characters.</summary>
     private const int MaxHost = 253;
 
-    /// <summary>Reads <c>host:port</c>.</summary>
-    /// <param name="text">What the person wrote.</param>
-    /// <param name="result">The parts, if it was one.</param>
-    /// <returns>Whether it was one.</returns>
+    /// <summary>Parses an address of the form <c>host:port</c> or <c>[IPv6 address]:port</c>.</summary>
+    /// <param name="text">The text to parse.</param>
+    /// <param name="result">The parsed address, or the default value if parsing fails.</param>
+    /// <returns>True if <paramref name="text"/> contains a valid host and a port from 1 to 65535.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, out HostPort result)
     {
         result = default;
@@ -31,19 +32,17 @@ public readonly record struct HostPort(string Host, int Port)
         bool bracketed = host.StartsWith('[') && host.EndsWith(']');
         host = bracketed ? host[1..^1] : host;
 
-        // CheckHostName also accepts characters that are invalid in a URL.
+        // Check the characters first, because Uri.CheckHostName also accepts characters that are invalid in a URL.
         bool isPlain = host.All(static letter => char.IsAsciiLetterOrDigit(letter) || "-._:%".Contains(letter));
         UriHostNameType kind = isPlain ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
-        if (kind is UriHostNameType.Unknown or UriHostNameType.Basic || bracketed != (kind is UriHostNameType.IPv6))
-        {
-            return false;
-        }
+        if (kind is UriHostNameType.Unknown or UriHostNameType.Basic) return false;
+        if (bracketed != (kind is UriHostNameType.IPv6)) return false;
 
         result = new HostPort(host, port);
         return true;
     }
 
-    /// <summary>As it was written: <c>host:port</c>, an IPv6 host in brackets.</summary>
+    /// <summary>Formats the address as <c>host:port</c>, with an IPv6 host in brackets.</summary>
     public override string ToString() =>
         Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
 

@@ -1,17 +1,28 @@
 namespace Pinyon;
 
-/// <summary>A source in which this node takes part itself, and that is not only a list.</summary>
-/// <remarks>A host joins when the port of members is open, and leaves before it closes.</remarks>
+/// <summary>
+/// A membership provider that this node actively joins and leaves, such as gossip, DNS or etcd, as opposed to a plain
+/// member list.
+/// </summary>
+/// <remarks>
+/// The host calls <see cref="JoinAsync"/> after opening the peer port, and <see cref="LeaveAsync"/> before closing it.
+/// </remarks>
 public interface IJoinedMembership : IMembership
 {
-    /// <summary>Cancelled when another node has this node's name and answers: this one has to stop.</summary>
+    /// <summary>
+    /// A token that is cancelled when another running node is found to have this node's name. This node must then stop.
+    /// </summary>
     CancellationToken NameTaken { get; }
 
-    /// <summary>Waits until the other members are known, at most 5 s; then this node goes on with those that it has,
-    /// and keeps looking.</summary>
-    /// <exception cref="NameTakenException">Another node has this node's name.</exception>
+    /// <summary>
+    /// Waits up to 5 seconds for the other members to be discovered. After that, this node continues with the members
+    /// that it knows, and discovery goes on in the background.
+    /// </summary>
+    /// <exception cref="NameTakenException">Another running node has this node's name.</exception>
     Task JoinAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Says that this node goes. It owns nothing from then on, and still forwards requests.</summary>
+    /// <summary>
+    /// Removes this node from the membership. Afterwards the node is assigned no slots, but still forwards requests.
+    /// </summary>
     Task LeaveAsync();
 }

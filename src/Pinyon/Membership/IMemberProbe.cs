@@ -1,14 +1,17 @@
 namespace Pinyon.Membership;
 
-/// <summary>Asks a member directly who it is, for sources that know an address or doubt that a member lives.</summary>
+/// <summary>
+/// Contacts an address directly to find out which member runs there. Membership providers use it to identify discovered
+/// addresses and to check whether a member is still alive.
+/// </summary>
 internal interface IMemberProbe
 {
-    /// <summary>Asks what listens at an address.</summary>
-    /// <param name="address">Where peers reach it.</param>
-    /// <param name="cancellationToken">Cancels the question.</param>
+    /// <summary>Connects to an address and returns the identity of the member that listens there.</summary>
+    /// <param name="address">The address of the member's peer port.</param>
+    /// <param name="cancellationToken">A token that cancels the probe.</param>
     /// <returns>
-    /// The member there, with its name and instance; null: nothing answered within two seconds, or it is no member of
-    /// this cluster.
+    /// The member, with its name and run ID. Null if nothing replied within two seconds, or if the node at that address
+    /// is not a member of this cluster.
     /// </returns>
     ValueTask<Member?> AskAsync(HostPort address, CancellationToken cancellationToken);
 }

@@ -1,28 +1,34 @@
 namespace Pinyon;
 
-/// <summary>A source of members: it publishes whole snapshots and never changes one that it has published.</summary>
+/// <summary>Provides the list of cluster members as a sequence of complete, immutable snapshots.</summary>
 /// <remarks>
 /// <para>
-/// Applications may bring their own. A source must name the node itself from the first snapshot on. It is a hint, not
-/// an authority: members may see different snapshots for a while, and no promise depends on them being the same.
+/// Applications can implement their own provider. The first snapshot must already include the local node. Providers do
+/// not need consensus: members may see different snapshots for a while, and none of the cache's guarantees requires the
+/// snapshots to be identical.
 /// </para>
 /// <para>
-/// A source that cannot find out who the members are keeps its last snapshot. It should remove a member only when its
-/// death is confirmed or it has left, and say <see cref="MemberState.Suspect"/> until then: every removal moves slots.
+/// A provider that cannot determine the members should retain its last snapshot. Every removal migrates slots, so a
+/// provider should remove a member only after it has left or is confirmed dead, and report it as
+/// <see cref="MemberState.Suspect"/> until then.
 /// </para>
 /// </remarks>
 public interface IMembership
 {
-    /// <summary>The newest snapshot. Called by any thread.</summary>
-    /// <remarks>The node reads it whenever <see cref="WatchAsync"/> yields, so update it first.</remarks>
+    /// <summary>The latest snapshot of the members. Must be safe to read from any thread.</summary>
+    /// <remarks>
+    /// The node reads this property whenever <see cref="WatchAsync"/> yields, so update it before yielding.
+    /// </remarks>
     MembershipSnapshot Current { get; }
 
-    /// <summary>Every snapshot that is newer than the last one that was yielded; some in between may be left
-    /// out.</summary>
+    /// <summary>
+    /// Yields the current snapshot, and then a newer snapshot whenever the members change. Intermediate snapshots may
+    /// be skipped.
+    /// </summary>
     /// <remarks>
-    /// The first one to yield is <see cref="Current"/>. If the sequence ends, nothing changes any more; if it throws,
-    /// the node keeps its view and calls again a second later.
+    /// If the sequence completes, the node assumes that the members will not change again. If it throws, the node
+    /// retains its current view and calls this method again one second later.
     /// </remarks>
-    /// <param name="cancellationToken">Cancelled when the node ends.</param>
+    /// <param name="cancellationToken">A token that is cancelled when the node shuts down.</param>
     IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken);
 }

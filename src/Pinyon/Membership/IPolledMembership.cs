@@ -1,8 +1,8 @@
 namespace Pinyon.Membership;
 
-/// <summary>A source of members that learns of changes only when it looks for them.</summary>
+/// <summary>A membership provider that detects changes only by polling, such as DNS.</summary>
 internal interface IPolledMembership : IMembership
 {
-    /// <summary>Looks before the usual time: a member is starting, perhaps at a new address.</summary>
+    /// <summary>Requests a poll ahead of schedule, because a member is starting and may have a new address.</summary>
     void LookSoon();
 }

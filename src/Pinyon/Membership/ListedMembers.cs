@@ -1,16 +1,18 @@
 namespace Pinyon.Membership;
 
-/// <summary>The members that a directory lists, such as etcd or DNS, and those that it dropped although they live.
+/// <summary>
+/// Maintains the member list for a provider that is based on service discovery, such as etcd or DNS. A member that
+/// disappears from service discovery is removed only after it fails a direct probe.
 /// </summary>
 /// <remarks>
-/// A directory that drops a member proves little: a leader of etcd that stalled has expired five of six healthy members
-/// at once, and a name server may answer with half of a list. So a member that did not say that it leaves is asked
-/// itself. While it answers it is suspect, which keeps its slots; otherwise it is dead.
+/// Disappearing from service discovery is weak evidence of a failure: a stalled etcd leader has been seen to expire
+/// five of six healthy members at once, and a DNS server can return a partial list. So a member that disappears without
+/// announcing its leave becomes suspect, and is probed. It retains its slots for as long as it replies.
 /// </remarks>
-/// <param name="self">This node, which is always a member.</param>
-/// <param name="probe">Asks the members that were dropped.</param>
-/// <param name="interval">How often it asks them.</param>
-/// <param name="time">The clock.</param>
+/// <param name="self">This node, which is a member even if service discovery does not list it.</param>
+/// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>
+/// <param name="interval">The time between two probes of such a member.</param>
+/// <param name="time">The time provider for the delays between probes.</param>
 internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan interval, TimeProvider time)
     : IMembership, IDisposable
 {
@@ -26,7 +28,10 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
         _published.WatchAsync(cancellationToken);
 
-    /// <summary>Takes a whole list: the directory has dropped those that it does not name.</summary>
+    /// <summary>
+    /// Applies a complete member list from service discovery. Known members that are missing from
+    /// <paramref name="listed"/> become suspect and are probed.
+    /// </summary>
     public void Replace(IEnumerable<Member> listed)
     {
         Dictionary<string, Member?> changes = [];
@@ -35,8 +40,10 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
         Change(changes);
     }
 
-    /// <summary>Publishes what has changed, as one change.</summary>
-    /// <param name="changes">Members by name; null: the directory has dropped it.</param>
+    /// <summary>Applies a set of member changes and publishes them as a single snapshot.</summary>
+    /// <param name="changes">
+    /// The changed members by name. A null value means that the member has disappeared from service discovery.
+    /// </param>
     public void Change(IReadOnlyDictionary<string, Member?> changes)
     {
         List<Member> dropped = [];
@@ -65,7 +72,10 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
         foreach (Member member in dropped) _ = DoubtAsync(member);
     }
 
-    /// <summary>This node goes: it owns nothing from now on, unless it is alone.</summary>
+    /// <summary>
+    /// Removes this node from the member list, so that it is assigned no slots. Does nothing if this node is the only
+    /// member.
+    /// </summary>
     public void Leave()
     {
         lock (_lock)
@@ -74,10 +84,13 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
         }
     }
 
-    /// <summary>Asks no more.</summary>
+    /// <summary>Stops probing suspect members.</summary>
     public void Dispose() => _ended.Cancel();
 
-    /// <summary>Asks a member until the directory lists it again, or it does not answer.</summary>
+    /// <summary>
+    /// Probes a suspect member periodically until service discovery lists it again. Removes the member if a probe gets
+    /// no reply.
+    /// </summary>
     private async Task DoubtAsync(Member suspect)
     {
         while (await AnswersAsync(suspect))
@@ -105,7 +118,7 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
         }
         catch (Exception)
         {
-            return true;   // this node ends, or could not ask: that says nothing of the member
+            return true; // The probe was cancelled or failed locally, which is no evidence that the member is dead.
         }
     }
 
@@ -116,7 +129,8 @@ internal sealed class ListedMembers(Member self, IMemberProbe probe, TimeSpan in
 
     private void Publish()
     {
-        if (_members.Count == 0) return;   // this node has left, and the others too
+        // A snapshot cannot be empty. This happens when this node and all other members have left.
+        if (_members.Count == 0) return;
         var snapshot = new MembershipSnapshot(_members.Values);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _published.Set(snapshot);
     }

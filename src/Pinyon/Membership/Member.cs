@@ -4,28 +4,42 @@ using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>An entry in the membership: who may own slots, and where it is reached.</summary>
+/// <summary>Describes one node of the cluster: its name, its address, and its share of the hash slots.</summary>
 /// <remarks>
-/// Ownership follows the name and the weight alone, never the address: a member that returns on another address gets
-/// its slots back.
+/// Slot ownership depends only on the name and the weight, never on the address. A member that restarts at another
+/// address therefore gets its slots back.
 /// </remarks>
+/// <example>
+/// <code>
+/// var member = new Member("node1", "10.0.0.1:7946");
+/// </code>
+/// </example>
 public sealed record Member
 {
-    /// <summary>The greatest weight a member may have.</summary>
+    /// <summary>The maximum value of <see cref="Weight"/>.</summary>
     public const int MaxWeight = 100;
 
-    /// <summary>The version of the protocol between members that this library speaks.</summary>
+    /// <summary>The version of the peer protocol that this library implements.</summary>
     internal const int CurrentProtocol = 1;
 
-    /// <summary>The longest name, in characters.</summary>
+    /// <summary>The maximum length of a member name, in characters.</summary>
     internal const int MaxNameLength = 255;
 
-    /// <summary>Names a member.</summary>
-    /// <param name="name">Stable and unique in the cluster, 1 to 255 characters.</param>
-    /// <param name="address">Where peers reach it, <c>host:port</c>; an IPv6 host stands in brackets.</param>
-    /// <param name="weight">Its share of the slots against the others', 0 to <see cref="MaxWeight"/>.</param>
-    /// <exception cref="ArgumentException">A name or an address that cannot be one.</exception>
-    /// <exception cref="ArgumentOutOfRangeException">A weight outside its range.</exception>
+    /// <summary>Creates a member with the given name, peer address and weight.</summary>
+    /// <param name="name">
+    /// A name of 1 to 255 characters that is unique in the cluster and stays the same across restarts.
+    /// </param>
+    /// <param name="address">
+    /// The address at which other members reach this member, as <c>host:port</c>. An IPv6 host is enclosed in brackets.
+    /// </param>
+    /// <param name="weight">
+    /// The member's share of the slots relative to other members, from 0 to <see cref="MaxWeight"/>. A weight of 0
+    /// makes it a lite member, which owns no slots.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// The name is empty or is not valid Unicode, or the address is malformed.
+    /// </exception>
+    /// <exception cref="ArgumentOutOfRangeException">The name is too long, or the weight is out of range.</exception>
     public Member(string name, string address, int weight = 1)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
@@ -40,7 +54,8 @@ public sealed record Member
         if (!IsName(name))
         {
             throw new ArgumentException(
-                "A name must not contain U+FFFD, which stands for text that could not be read.", nameof(name));
+                "A member name must not contain U+FFFD, which indicates text that was decoded incorrectly.",
+                nameof(name));
         }
 
         if (!HostPort.TryParse(address, out HostPort parsed))
@@ -53,42 +68,51 @@ public sealed record Member
         Weight = weight;
     }
 
-    /// <summary>The stable name by which the cluster knows the member.</summary>
+    /// <summary>The member's name, which is unique in the cluster and stays the same across restarts.</summary>
     public string Name { get; }
 
-    /// <summary>Where peers reach it.</summary>
+    /// <summary>The address of the member's peer port, to which other members connect.</summary>
     public HostPort Address { get; }
 
-    /// <summary>Its share of the slots against the others'. With 0 it owns none: it asks the owners, and keeps hot
-    /// copies.</summary>
+    /// <summary>
+    /// The member's share of the slots relative to other members. A member with weight 0 is a lite member: it owns no
+    /// slots, sends its requests to the owners, and can still use a near cache.
+    /// </summary>
     public int Weight { get; }
 
     /// <summary>
-    /// Which start of the member this is: a random number that each process draws anew. 0, the default: the source does
-    /// not know, as a static list. Another instance under a known name is another process, with empty memory.
+    /// The run ID, a number that identifies one start of the member's process. A known name with a different run ID
+    /// means that the member has restarted with an empty cache. The default, 0, means that the membership provider does
+    /// not know it, as with a static list.
     /// </summary>
     internal ulong Instance { get; init; }
 
-    /// <summary>What the source believes of it; default <see cref="MemberState.Alive"/>.</summary>
+    /// <summary>
+    /// The member's liveness according to the membership provider. The default is <see cref="MemberState.Alive"/>.
+    /// </summary>
     public MemberState State { get; init; }
 
-    /// <summary>Where it runs, for example an availability zone; empty, the default: not known.</summary>
+    /// <summary>
+    /// The location in which the member runs, such as an availability zone. Empty, the default, if unknown.
+    /// </summary>
     public string Zone { get; init; } = "";
 
-    /// <summary>The newest version of the protocol between members that it speaks.</summary>
+    /// <summary>The highest version of the peer protocol that the member supports.</summary>
     internal int Protocol { get; init; } = CurrentProtocol;
 
     /// <summary>
-    /// Where clients reach it, by the name of the front end: <c>http</c>, <c>grpc</c>, <c>resp</c>. Empty where the
-    /// source does not know. Peers use <see cref="Address"/>.
+    /// The addresses at which clients reach the member, by protocol name: <c>http</c>, <c>grpc</c> or <c>resp</c>.
+    /// Empty if the membership provider does not know them. Other members use <see cref="Address"/> instead.
     /// </summary>
     internal ImmutableSortedDictionary<string, HostPort> Doors { get; init; } =
         ImmutableSortedDictionary<string, HostPort>.Empty;
 
-    /// <summary>Whether it owns slots: it is alive, or not confirmed to be dead, and has a weight.</summary>
+    /// <summary>
+    /// Whether slots are assigned to the member, which requires that it is alive or suspect and has a weight above 0.
+    /// </summary>
     public bool OwnsSlots => IsLiving && Weight > 0;
 
-    /// <summary>Whether it is alive, or not confirmed to be dead.</summary>
+    /// <summary>Whether the member is alive or suspect, as opposed to dead or departed.</summary>
     internal bool IsLiving => State is MemberState.Alive or MemberState.Suspect;
 
     /// <inheritdoc/>
@@ -101,12 +125,15 @@ public sealed record Member
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Name, Address, Weight, Instance);
 
-    /// <summary>Whether a member can have that name.</summary>
+    /// <summary>
+    /// Returns true if the text is a valid member name: not blank, at most 255 characters long, and valid Unicode
+    /// without U+FFFD.
+    /// </summary>
     internal static bool IsName(string text) =>
         text.Length <= MaxNameLength
         && !string.IsNullOrWhiteSpace(text)
         && !text.EnumerateRunes().Contains(Rune.ReplacementChar);
 
-    /// <summary>The name and the address, as people write them: <c>node1=127.0.0.1:7946</c>.</summary>
+    /// <summary>Formats the member as <c>name=address</c>, for example <c>node1=127.0.0.1:7946</c>.</summary>
     public override string ToString() => $"{Name}={Address}";
 }

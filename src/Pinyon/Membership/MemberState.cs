@@ -1,17 +1,21 @@
 namespace Pinyon;
 
-/// <summary>What a source of members believes of one of them, in the words of SWIM.</summary>
+/// <summary>
+/// The liveness of a member according to a membership provider. The states are those of the SWIM protocol.
+/// </summary>
 public enum MemberState : byte
 {
-    /// <summary>It takes part.</summary>
+    /// <summary>The member is running and takes part in the cluster.</summary>
     Alive,
 
-    /// <summary>It did not answer and may be dead. It keeps its slots until that is confirmed.</summary>
+    /// <summary>
+    /// The member may have failed, but that is not confirmed yet. It retains its slots in the meantime.
+    /// </summary>
     Suspect,
 
-    /// <summary>Confirmed dead: it owns nothing.</summary>
+    /// <summary>The member is confirmed to have failed, and owns no slots.</summary>
     Dead,
 
-    /// <summary>It left on its own: it owns nothing.</summary>
+    /// <summary>The member has left the cluster gracefully, and owns no slots.</summary>
     Left,
 }

@@ -2,19 +2,21 @@ using System.Collections.Immutable;
 
 namespace Pinyon;
 
-/// <summary>Who the members are at one moment, in the order of their names. Immutable.</summary>
+/// <summary>An immutable list of the cluster's members at one point in time, sorted by name.</summary>
 public sealed class MembershipSnapshot
 {
     private readonly Lazy<MembershipSnapshot?> _owners;
 
-    /// <summary>Takes a set of members, in any order.</summary>
-    /// <param name="members">The members; those that left or died may be among them.</param>
-    /// <exception cref="ArgumentException">No member at all, or two with one name.</exception>
+    /// <summary>Creates a snapshot from a set of members.</summary>
+    /// <param name="members">The members, in any order. Members that have left or are dead may be included.</param>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="members"/> is empty, or two members have the same name.
+    /// </exception>
     public MembershipSnapshot(IEnumerable<Member> members)
     {
         Members = [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
         _owners = new Lazy<MembershipSnapshot?>(FindOwners);
-        if (Members.IsEmpty) throw new ArgumentException("A cluster has at least one member.", nameof(members));
+        if (Members.IsEmpty) throw new ArgumentException("A cluster needs at least one member.", nameof(members));
         for (int i = 1; i < Members.Length; i++)
         {
             if (string.Equals(Members[i].Name, Members[i - 1].Name, StringComparison.Ordinal))
@@ -27,18 +29,23 @@ public sealed class MembershipSnapshot
     /// <summary>The members, sorted by name with ordinal comparison.</summary>
     public ImmutableArray<Member> Members { get; }
 
-    /// <summary>The members that own slots, alive or suspect: that makes no difference to them. Null if none does.
+    /// <summary>
+    /// A snapshot of only the members that own slots, or null if there are none. Suspect members appear as alive,
+    /// because suspicion does not affect ownership.
     /// </summary>
     internal MembershipSnapshot? Owners => _owners.Value;
 
-    /// <summary>The members that live and own no slots: their weight is 0.</summary>
+    /// <summary>The lite members: those that are alive or suspect, but have weight 0 and so own no slots.</summary>
     internal IEnumerable<Member> Guests => Members.Where(member => member is { IsLiving: true, OwnsSlots: false });
 
-    /// <summary>The place of a member in <see cref="Members"/>, or -1.</summary>
-    /// <param name="name">Its name.</param>
+    /// <summary>
+    /// Returns the index in <see cref="Members"/> of the member with the given name, or -1 if there is none.
+    /// </summary>
+    /// <param name="name">The member's name, which is case-sensitive.</param>
     public int IndexOf(string name)
     {
-        // Requests of other members ask this by name, so it must not cost more the more members there are.
+        // Use a binary search, because this lookup runs for requests from other members and must stay fast in large
+        // clusters.
         int low = 0;
         int high = Members.Length - 1;
         while (low <= high)
@@ -57,8 +64,7 @@ public sealed class MembershipSnapshot
     {
         Member[] owners =
             [.. Members.Where(member => member.OwnsSlots).Select(member => member with { State = MemberState.Alive })];
-        return owners.Length == 0 ? null
-            : Members.SequenceEqual(owners) ? this
-            : new MembershipSnapshot(owners);
+        if (owners.Length == 0) return null;
+        return Members.SequenceEqual(owners) ? this : new MembershipSnapshot(owners);
     }
 }

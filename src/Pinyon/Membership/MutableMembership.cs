@@ -2,9 +2,20 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon;
 
-/// <summary>A list of members that the application itself changes, for example by a discovery of its own.</summary>
-/// <remarks>Several nodes of one process may share it. All members are thread-safe.</remarks>
-/// <param name="members">The members to begin with, in any order.</param>
+/// <summary>
+/// A membership provider whose member list is set by the application, for example from its own service discovery.
+/// </summary>
+/// <remarks>This class is thread-safe, and several nodes in one process can share an instance.</remarks>
+/// <example>
+/// <code>
+/// var node1 = new Member("node1", "10.0.0.1:7946");
+/// var membership = new MutableMembership([node1]);
+///
+/// // Later, when another node is discovered:
+/// membership.Set([node1, new Member("node2", "10.0.0.2:7946")]);
+/// </code>
+/// </example>
+/// <param name="members">The initial members, in any order.</param>
 public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
 {
     private readonly Lock _lock = new();
@@ -14,11 +25,13 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
     /// <inheritdoc/>
     public MembershipSnapshot Current => Volatile.Read(ref _current);
 
-    /// <summary>Publishes a new list in place of the last one.</summary>
-    /// <exception cref="ArgumentException">No member at all, or two with one name.</exception>
+    /// <summary>Replaces the member list, and notifies the nodes that watch this provider.</summary>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="members"/> is empty, or two members have the same name.
+    /// </exception>
     public void Set(IEnumerable<Member> members) => Set(new MembershipSnapshot(members));
 
-    /// <summary>Publishes a new snapshot in place of the last one.</summary>
+    /// <summary>Replaces the current snapshot, and notifies the nodes that watch this provider.</summary>
     public void Set(MembershipSnapshot snapshot)
     {
         ArgumentNullException.ThrowIfNull(snapshot);
@@ -53,6 +66,7 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
         }
     }
 
-    // An await goes on where its context says; WaitAsync alone would go to the thread pool from any.
+    // Wraps the signal in an await so that it resumes on the caller's synchronization context. Calling WaitAsync
+    // directly on the signal would always go through the thread pool.
     private static async Task WhenAsync(Task signal) => await signal;
 }

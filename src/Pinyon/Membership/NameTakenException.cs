@@ -1,11 +1,13 @@
 namespace Pinyon;
 
-/// <summary>Another node has this node's name, and answers. This one must not go on: both would own the same keys.
+/// <summary>
+/// The exception that is thrown when another running node has this node's name. This node must stop, because both nodes
+/// would own the same keys.
 /// </summary>
-/// <param name="other">The other node.</param>
+/// <param name="other">The other node that has the same name.</param>
 public sealed class NameTakenException(Member other) : Exception(
-    $"Another node named '{other.Name}' answers at {other.Address}. Give each node a name of its own.")
+    $"Another node named '{other.Name}' is running at {other.Address}. Give each node a unique name.")
 {
-    /// <summary>The other node.</summary>
+    /// <summary>The other node that has the same name.</summary>
     public Member Other => other;
 }

@@ -2,18 +2,24 @@ using System.Numerics;
 
 namespace Pinyon.Observation;
 
-/// <summary>A number that many threads add to.</summary>
+/// <summary>A thread-safe counter that many threads can increment with little contention.</summary>
 /// <remarks>
-/// Kept in a few cells, one cache line apart, chosen by processor: threads that count on every request do not take the
-/// line from each other.
+/// The value is striped over a few cells on separate cache lines, and each thread adds to the cell for its current
+/// processor. Reading the value sums the cells.
 /// </remarks>
 internal sealed class Counter
 {
-    /// <summary>Cells; a power of two.</summary>
+    /// <summary>
+    /// The number of cells over which the counter is striped: the processor count rounded up to a power of two, and at
+    /// most 8.
+    /// </summary>
     private static readonly int Cells =
         (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(Environment.ProcessorCount, 8));
 
-    /// <summary>Longs from one cell to the next: 128 bytes, since processors fetch lines in pairs.</summary>
+    /// <summary>
+    /// The distance between two cells, in array elements. It equals 128 bytes, because processors fetch cache lines in
+    /// pairs.
+    /// </summary>
     private const int Stride = 16;
 
     private readonly long[] _cells = new long[(Cells + 1) * Stride];

@@ -1,14 +1,24 @@
 namespace Pinyon.Observation;
 
-/// <summary>Whether other members show another ring than this node's, and go on showing it.</summary>
-/// <remarks>While the members change, they disagree for some seconds; nodes with different lists do so for good.
+/// <summary>
+/// Detects when other members persistently report a different ring checksum than this node's, which means that they use
+/// a different member list.
+/// </summary>
+/// <remarks>
+/// A mismatch of a few seconds is normal during a membership change. Nodes that are configured with different lists
+/// mismatch permanently.
 /// </remarks>
 internal sealed class Disagreement
 {
-    /// <summary>Seconds in each of which another ring was seen.</summary>
+    /// <summary>
+    /// The number of one-second samples with a ring mismatch that must be exceeded before the mismatch counts as
+    /// persistent.
+    /// </summary>
     private const int Lasting = 10;
 
-    /// <summary>Milliseconds without such a sight after which it is over.</summary>
+    /// <summary>
+    /// The number of milliseconds without a ring mismatch after which the count of mismatches is reset.
+    /// </summary>
     private const long Over = 10_000;
 
     private ulong _ring;
@@ -18,13 +28,18 @@ internal sealed class Disagreement
 
     public bool IsLasting => _isLasting;
 
-    /// <summary>Called once a second, by one caller at a time.</summary>
-    /// <param name="ring">This node's ring. What was seen before it changed does not count.</param>
-    /// <param name="isSeen">Whether another ring was seen since the last call.</param>
-    /// <param name="now">Milliseconds, above 0.</param>
+    /// <summary>Records one sample. Call it once per second, and not concurrently.</summary>
+    /// <param name="ring">This node's ring checksum. When it changes, earlier mismatches are discarded.</param>
+    /// <param name="isSeen">Whether a different ring checksum was seen since the previous call.</param>
+    /// <param name="now">The current monotonic time in milliseconds, greater than 0.</param>
     public void Note(ulong ring, bool isSeen, long now)
     {
-        if (ring != _ring) (_ring, _sights) = (ring, 0);
+        if (ring != _ring)
+        {
+            _ring = ring;
+            _sights = 0;
+        }
+
         if (isSeen)
         {
             _sights++;

@@ -1,16 +1,24 @@
 namespace Pinyon.Observation;
 
-/// <summary>What this node counts of one group; <see cref="GroupStatistics"/> shows and explains them.</summary>
+/// <summary>
+/// The live counters of one group on this node. <see cref="GroupStatistics"/> is their public snapshot, and documents
+/// each of them.
+/// </summary>
 internal sealed class GroupCounters
 {
     public Counter Gets { get; } = new();
 
     public Counter Hits { get; } = new();
 
-    /// <summary>Reads that a first level answered. Each is shown as a get and a hit.</summary>
+    /// <summary>
+    /// The number of reads served from an L1 cache. The statistics report each as both a get and a hit.
+    /// </summary>
     public Counter FirstLevelHits { get; } = new();
 
-    /// <summary>Loads that callers ran themselves. Each is shown as a load that was asked for and started.</summary>
+    /// <summary>
+    /// The number of loads for which the caller ran its own factory. The statistics report each as both a requested and
+    /// a started load.
+    /// </summary>
     public Counter FactoryCalls { get; } = new();
 
     public Counter Loads { get; } = new();

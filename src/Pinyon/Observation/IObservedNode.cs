@@ -1,10 +1,10 @@
 namespace Pinyon.Observation;
 
-/// <summary>What there is to measure of a node.</summary>
+/// <summary>Exposes the statistics of a node and its groups to metrics and logging.</summary>
 internal interface IObservedNode
 {
     NodeStatistics Statistics { get; }
 
-    /// <summary>The statistics of each group, by its name.</summary>
+    /// <summary>The statistics of each group, keyed by group name.</summary>
     IEnumerable<KeyValuePair<string, GroupStatistics>> Groups { get; }
 }

@@ -1,7 +1,9 @@
 namespace Pinyon.Observation;
 
-/// <summary>Logs what a counter has counted: at once, then at most once a minute.</summary>
-/// <param name="log">Gets how many there were since the last line.</param>
+/// <summary>
+/// Logs the increases of a counter: the first one immediately, and later ones at most once per minute.
+/// </summary>
+/// <param name="log">Writes the log line. It receives the counter's increase since the previous line.</param>
 internal sealed class MinuteLog(Action<long> log)
 {
     private const long Minute = 60_000;
@@ -9,13 +11,16 @@ internal sealed class MinuteLog(Action<long> log)
     private long _logged;
     private long _loggedAt = -Minute;
 
-    /// <summary>One caller at a time.</summary>
-    /// <param name="total">The counter.</param>
-    /// <param name="now">Milliseconds.</param>
+    /// <summary>
+    /// Logs the counter's increase, unless there is none or a line was logged within the last minute. Not thread-safe.
+    /// </summary>
+    /// <param name="total">The counter's current value.</param>
+    /// <param name="now">The current monotonic time, in milliseconds.</param>
     public void Look(long total, long now)
     {
         if (total <= _logged || now - _loggedAt < Minute) return;
         log(total - _logged);
-        (_logged, _loggedAt) = (total, now);
+        _logged = total;
+        _loggedAt = now;
     }
 }

@@ -1,6 +1,9 @@
 namespace Pinyon.Observation;
 
-/// <summary>What this node counts of its dealings with the others; <see cref="NodeStatistics"/> shows them.</summary>
+/// <summary>
+/// The live counters of this node's communication with other members. <see cref="NodeStatistics"/> is their public
+/// snapshot.
+/// </summary>
 internal sealed class NodeCounters
 {
     public Counter PeerCalls { get; } = new();
@@ -19,9 +22,14 @@ internal sealed class NodeCounters
 
     public Counter MembershipFaults { get; } = new();
 
-    /// <summary>Requests for groups that this node lacks; only the log shows them.</summary>
+    /// <summary>
+    /// The number of requests from other members for groups that this node does not have. It is reported only in the
+    /// log.
+    /// </summary>
     public Counter MissingGroups { get; } = new();
 
-    /// <summary>The group of the last of these, shortened and escaped.</summary>
+    /// <summary>
+    /// The name of the most recently requested group that this node does not have, truncated and escaped for logging.
+    /// </summary>
     public string LastMissingGroup { get; set; } = "";
 }

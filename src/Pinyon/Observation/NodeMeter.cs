@@ -3,19 +3,22 @@ using System.Diagnostics.Metrics;
 
 namespace Pinyon.Observation;
 
-/// <summary>The durations that a node measures, and the traces it takes part in.</summary>
+/// <summary>
+/// Records a node's request durations as histograms, and creates the activities for distributed tracing.
+/// </summary>
 /// <remarks>
-/// Nothing is measured while nothing listens: a request then costs two comparisons. What is counted anyway is
-/// observed through <see cref="NodeInstruments"/>, when a listener asks.
+/// While no listener is attached, nothing is measured, and a request costs only two comparisons. The node's counters
+/// are published separately by <see cref="NodeInstruments"/>.
 /// </remarks>
 internal sealed class NodeMeter : IDisposable
 {
-    /// <summary>Of the meter and of the activity source.</summary>
+    /// <summary>The name of both the meter and the activity source.</summary>
     public const string Name = "Pinyon";
 
     private static readonly ActivitySource Activities = new(Name);
 
-    // From a local hit (a microsecond) to a load at its limit (10 s).
+    // Histogram bucket boundaries in seconds, from a local hit (1 microsecond) to a load that reaches its timeout (10
+    // s).
     private static readonly InstrumentAdvice<double> Boundaries = new()
     {
         HistogramBucketBoundaries =
@@ -33,25 +36,32 @@ internal sealed class NodeMeter : IDisposable
     private readonly string _node;
     private readonly TimeProvider _time;
 
-    /// <param name="factory">Makes the meter; null: it is this node's own.</param>
-    /// <param name="node">The node's name.</param>
-    /// <param name="time">The clock.</param>
+    /// <summary>Creates the duration histograms for one node.</summary>
+    /// <param name="factory">Creates the meter. If null, this instance creates its own meter and disposes it.</param>
+    /// <param name="node">The node's name, which every measurement carries as the <c>pinyon.node</c> tag.</param>
+    /// <param name="time">The time provider for measuring durations.</param>
     public NodeMeter(IMeterFactory? factory, string node, TimeProvider time)
     {
         _node = node;
         _time = time;
         _isOwner = factory is null;
         _meter = factory?.Create(new MeterOptions(Name)) ?? new Meter(Name);
-        _requests = Duration("pinyon.request.duration", "Requests of this node's callers, from call to answer.");
-        _calls = Duration("pinyon.peer.call.duration", "Calls to other members, from sending to the answer.");
-        _answers = Duration("pinyon.peer.request.duration", "Requests of other members, from arrival to answer.");
+        _requests = Duration("pinyon.request.duration", "Duration of cache requests from this node's callers.");
+        _calls = Duration(
+            "pinyon.peer.call.duration", "Duration of calls to other members, from sending to receiving the reply.");
+        _answers = Duration(
+            "pinyon.peer.request.duration", "Time that this node takes to handle requests from other members.");
     }
 
-    /// <summary>Whether something listens to calls to other members.</summary>
+    /// <summary>
+    /// Whether a metrics or tracing listener is attached, so that calls to other members must be measured.
+    /// </summary>
     public bool WatchesCalls => _calls.Enabled || Activities.HasListeners();
 
-    /// <summary>Begins to watch a request of a caller.</summary>
-    /// <returns>Null: nothing listens.</returns>
+    /// <summary>Starts measuring and tracing a cache request from a caller of this node.</summary>
+    /// <returns>
+    /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
+    /// </returns>
     public RequestWatch? Request(string operation, string group)
     {
         if (!_requests.Enabled && !Activities.HasListeners()) return null;
@@ -66,8 +76,10 @@ internal sealed class NodeMeter : IDisposable
             ? Request(SnakeCase<T>.Of(operation) + suffix, group)
             : null;
 
-    /// <summary>Begins to watch a call to another member.</summary>
-    /// <returns>Null: nothing listens.</returns>
+    /// <summary>Starts measuring and tracing an outgoing call to another member.</summary>
+    /// <returns>
+    /// The measurement, which must be disposed when the call completes, or null if no listener is attached.
+    /// </returns>
     public RequestWatch? Call<T>(T operation, string member)
         where T : struct, Enum
     {
@@ -77,11 +89,13 @@ internal sealed class NodeMeter : IDisposable
         return Watch(_calls, activity, name, ("pinyon.member", member));
     }
 
-    /// <summary>Begins to watch a request of another member.</summary>
-    /// <param name="operation">What it asks.</param>
-    /// <param name="group">The group.</param>
-    /// <param name="trace">The call that it belongs to, as W3C writes it; null: nothing traces it.</param>
-    /// <returns>Null: nothing listens.</returns>
+    /// <summary>Starts measuring and tracing an incoming request from another member.</summary>
+    /// <param name="operation">The requested operation.</param>
+    /// <param name="group">The name of the cache group.</param>
+    /// <param name="trace">The sender's W3C <c>traceparent</c>, or null if the request is not traced.</param>
+    /// <returns>
+    /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
+    /// </returns>
     public RequestWatch? Answer<T>(T operation, string group, string? trace)
         where T : struct, Enum
     {
@@ -93,7 +107,7 @@ internal sealed class NodeMeter : IDisposable
         return Watch(_answers, activity, name, ("pinyon.group", group));
     }
 
-    /// <summary>Shows what a node counts to whatever listens to the meter.</summary>
+    /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>
     public NodeInstruments Observe(IObservedNode node) => new(_meter, _node, new NodeReadings(node, _time));
 
     public void Dispose()

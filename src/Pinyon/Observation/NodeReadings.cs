@@ -1,12 +1,17 @@
 namespace Pinyon.Observation;
 
-/// <summary>Reads a node's counters once for all instruments of a scrape.</summary>
+/// <summary>
+/// Caches a snapshot of a node's statistics, so that all instruments in one metrics scrape share a single read.
+/// </summary>
 /// <remarks>
-/// Reading a group takes the lock of each of its shards, and there are dozens of instruments. A listener does not say
-/// where a scrape begins, but it asks each instrument once: an instrument that asks again begins the next one.
+/// Reading a group's statistics locks each of its shards, and there are dozens of instruments. Listeners do not signal
+/// the start of a scrape, but they collect each instrument once per scrape. A second request for the same instrument
+/// therefore marks the next scrape.
 /// </remarks>
-/// <param name="node">The node.</param>
-/// <param name="time">Tells when a reading is too old, for listeners that ask different instruments.</param>
+/// <param name="node">The node whose statistics are read.</param>
+/// <param name="time">
+/// The time provider for expiring a snapshot, which is needed when listeners collect different sets of instruments.
+/// </param>
 internal sealed class NodeReadings(IObservedNode node, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan LongestScrape = TimeSpan.FromSeconds(1);
@@ -17,7 +22,10 @@ internal sealed class NodeReadings(IObservedNode node, TimeProvider time) : IDis
     private NodeReading? _last;
     private long _readAt;
 
-    /// <summary>The counters, for an instrument of this name; null when the node has ended.</summary>
+    /// <summary>
+    /// Returns the statistics snapshot for the named instrument, and takes a new snapshot if a new scrape has started.
+    /// Returns null after disposal.
+    /// </summary>
     public NodeReading? For(string instrument)
     {
         lock (_lock)
@@ -32,9 +40,16 @@ internal sealed class NodeReadings(IObservedNode node, TimeProvider time) : IDis
         }
     }
 
-    /// <summary>Waits for a reading that is under way, so that the node can then dispose its stores.</summary>
+    /// <summary>
+    /// Stops reading statistics. Waits for a read in progress, so that the node can safely dispose its stores
+    /// afterwards.
+    /// </summary>
     public void Dispose()
     {
-        lock (_lock) (_node, _last) = (null, null);
+        lock (_lock)
+        {
+            _node = null;
+            _last = null;
+        }
     }
 }

@@ -2,13 +2,18 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Observation;
 
-/// <summary>Logs what goes wrong between members: each kind of trouble at most once a minute, with a count. Also
-/// logs progress while the node awaits slots.</summary>
+/// <summary>
+/// Logs a warning when one of the node's error counters increases, at most once per minute for each counter. Also logs
+/// progress while the node is importing slots.
+/// </summary>
 internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObservedNode observed)
 {
     private const int LooksPerProgressLine = 5;
 
-    /// <summary>Slots that arrive within a second are not worth a line.</summary>
+    /// <summary>
+    /// The number of one-second checks after which a slot import is first logged. Imports that finish within a second
+    /// are not logged.
+    /// </summary>
     private const int FirstLoggedLook = 2;
 
     private readonly MinuteLog _peerErrors = new(count => NodeLog.PeerErrors(logger, count));
@@ -23,14 +28,20 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObserved
     private long _disagreed;
     private int _looksWhileAwaiting;
 
-    /// <summary>Whether other members have seen other members than this node does for more than 10 s.</summary>
+    /// <summary>
+    /// Whether other members have reported a different member list than this node's for more than 10 seconds.
+    /// </summary>
     public bool Disagrees => _rings.IsLasting;
 
-    /// <summary>Compares with the last look. One caller at a time, about once a second.</summary>
-    /// <param name="node">What the node has counted.</param>
-    /// <param name="ring">Its ring.</param>
-    /// <param name="isOtherRingSeen">Whether a member has answered with another ring since the last look.</param>
-    /// <param name="now">Milliseconds, above 0.</param>
+    /// <summary>
+    /// Logs warnings for the error counters that have increased. Call it about once per second, and not concurrently.
+    /// </summary>
+    /// <param name="node">The node's current statistics.</param>
+    /// <param name="ring">This node's ring checksum.</param>
+    /// <param name="isOtherRingSeen">
+    /// Whether a member has replied with a different ring checksum since the previous call.
+    /// </param>
+    /// <param name="now">The current monotonic time in milliseconds, greater than 0.</param>
     public void Look(in NodeStatistics node, ulong ring, bool isOtherRingSeen, long now)
     {
         _rings.Note(ring, isOtherRingSeen || node.OtherRings > _otherRings, now);
@@ -46,7 +57,10 @@ internal sealed class NodeWatch(ILogger logger, NodeCounters counters, IObserved
         _groups.Look(counters.MissingGroups.Value, now);
     }
 
-    /// <summary>Logs that slots are still awaited, or have arrived. Called about once a second.</summary>
+    /// <summary>
+    /// Logs periodically while <paramref name="awaited"/> slots are still being imported, and once more when the import
+    /// is complete. Call it about once per second.
+    /// </summary>
     public void LogProgress(long awaited)
     {
         if (awaited == 0)

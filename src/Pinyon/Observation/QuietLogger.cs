@@ -2,10 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Observation;
 
-/// <summary>A logger that fails no caller: what a provider throws is dropped.</summary>
+/// <summary>Wraps a logger and suppresses all exceptions that its providers throw.</summary>
 /// <remarks>
-/// Loggers rethrow what their providers throw. A node logs in the middle of a change of view and in timers, where an
-/// exception would leave things half done or end the process.
+/// A standard logger rethrows its providers' exceptions. A node logs during view changes and in timer callbacks, where
+/// an exception would leave a change half applied or terminate the process.
 /// </remarks>
 internal sealed class QuietLogger(ILogger logger) : ILogger
 {
@@ -34,7 +34,7 @@ internal sealed class QuietLogger(ILogger logger) : ILogger
         }
         catch (Exception)
         {
-            // There is no better place to report it to.
+            // Ignore the exception, because a logging failure cannot itself be logged.
         }
     }
 

@@ -3,13 +3,17 @@ using System.Diagnostics.Metrics;
 
 namespace Pinyon.Observation;
 
-/// <summary>One request that is measured or traced, from its begin to its end.</summary>
+/// <summary>
+/// Measures and traces one request. Disposing it records the duration and the result, and stops the activity.
+/// </summary>
 internal sealed class RequestWatch : IDisposable
 {
-    /// <summary>A call that brought an answer, whatever it says.</summary>
+    /// <summary>
+    /// The result tag for a call between members that received a reply, regardless of the reply's status.
+    /// </summary>
     public const string Answered = "answered";
 
-    /// <summary>A request for many keys or members, none of which failed.</summary>
+    /// <summary>The result tag for a request that covers several keys or members, none of which failed.</summary>
     public const string Done = "done";
 
     private readonly Histogram<double> _duration;
@@ -19,10 +23,13 @@ internal sealed class RequestWatch : IDisposable
     private readonly long _start;
     private TagList _tags;
 
-    /// <param name="duration">Where its time is recorded.</param>
-    /// <param name="activity">Its activity, just begun; null: nothing traces it.</param>
-    /// <param name="tags">What it is.</param>
-    /// <param name="time">The clock.</param>
+    /// <summary>Starts measuring a request.</summary>
+    /// <param name="duration">The histogram in which the request's duration is recorded.</param>
+    /// <param name="activity">
+    /// The request's activity, which has just been started, or null if the request is not traced.
+    /// </param>
+    /// <param name="tags">The tags that describe the request, such as its node, group and operation.</param>
+    /// <param name="time">The time provider for measuring the duration.</param>
     public RequestWatch(Histogram<double> duration, Activity? activity, in TagList tags, TimeProvider time)
     {
         _duration = duration;
@@ -33,16 +40,24 @@ internal sealed class RequestWatch : IDisposable
         _start = time.GetTimestamp();
     }
 
-    /// <summary>How it ended; <c>failed</c> unless something says more.</summary>
+    /// <summary>
+    /// The value of the <c>pinyon.result</c> tag. It is <c>failed</c> unless a more specific result is set.
+    /// </summary>
     public string Result { get; set; } = "failed";
 
-    /// <summary>What the receiver of a call continues, as W3C writes it; null: nothing traces it.</summary>
+    /// <summary>
+    /// The W3C <c>traceparent</c> to send with a call so that the receiver continues the trace, or null if the request
+    /// is not traced.
+    /// </summary>
     public string? Trace => _activity is { IdFormat: ActivityIdFormat.W3C } ? _activity.Id : null;
 
-    /// <summary>Waits for the request that began under this watch, and ends the watch.</summary>
+    /// <summary>
+    /// Awaits <paramref name="request"/>, records its result as named by <paramref name="resultOf"/> or its failure,
+    /// and disposes this measurement.
+    /// </summary>
     public ValueTask<T> EndAsync<T>(ValueTask<T> request, Func<T, string> resultOf)
     {
-        // The caller goes on in its own activity, while the request runs in the new one.
+        // Restore the caller's activity. The request has already started, and continues in its own activity.
         if (_activity is not null) Activity.Current = _caller;
         return AwaitAsync(request, resultOf);
     }
@@ -56,9 +71,9 @@ internal sealed class RequestWatch : IDisposable
         _activity.Dispose();
     }
 
-    /// <summary>The request failed.</summary>
-    /// <param name="kind">Which kind of failure, as <see cref="SnakeCase{T}"/> writes it.</param>
-    /// <param name="message">For people.</param>
+    /// <summary>Marks the request as failed in its result tag and its activity status.</summary>
+    /// <param name="kind">The kind of failure in snake case, which becomes the result tag.</param>
+    /// <param name="message">The error description for the activity status.</param>
     public void Fail(string kind, string message)
     {
         Result = kind;

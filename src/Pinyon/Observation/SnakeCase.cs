@@ -2,7 +2,10 @@ using System.Collections.Frozen;
 
 namespace Pinyon.Observation;
 
-/// <summary>The values of an enumeration as metrics and traces write them: <c>not_found</c>.</summary>
+/// <summary>
+/// Converts enum values to snake-case names, such as <c>not_found</c>, for use in metrics and traces. The names are
+/// computed once.
+/// </summary>
 internal static class SnakeCase<T>
     where T : struct, Enum
 {

@@ -7,8 +7,8 @@ tests:
       - {series: 'up{job="well"}', values: 1x30}
       - {series: 'pinyon_links{job="ill",pinyon_state="down"}', values: 1x30}
       - {series: 'pinyon_links{job="well",pinyon_state="down"}', values: 0x30}
-      - {series: 'pinyon_peer_other_rings_total{job="ill"}', values: 0+5x30}
-      - {series: 'pinyon_peer_other_rings_total{job="well"}', values: 5x30}
+      - {series: 'pinyon_peer_ring_mismatches_total{job="ill"}', values: 0+5x30}
+      - {series: 'pinyon_peer_ring_mismatches_total{job="well"}', values: 5x30}
       - {series: 'pinyon_request_duration_seconds_count{job="ill",pinyon_result="timed_out"}', values: 0+20x30}
       - {series: 'pinyon_request_duration_seconds_count{job="well",pinyon_result="timed_out"}', values: 0+5x30}
       - {series: 'pinyon_request_duration_seconds_count{job="ill",pinyon_result="not_found"}', values: 0+1000x30}
@@ -21,12 +21,12 @@ tests:
       - {series: 'pinyon_evictions_total{job="well"}', values: 0+100x30}
       - {series: 'pinyon_entries{job="ill"}', values: 1000x30}
       - {series: 'pinyon_entries{job="well"}', values: 1000x30}
-      - {series: 'pinyon_handoff_leaving{job="ill"}', values: 9x30}
-      - {series: 'pinyon_handoff_leaving{job="well"}', values: 9x30}
-      - {series: 'pinyon_handoff_bytes_total{job="ill"}', values: 7x30}
-      - {series: 'pinyon_handoff_bytes_total{job="well"}', values: 0+7x30}
-      - {series: 'pinyon_replicas_skipped_total{job="ill"}', values: 0+1x30}
-      - {series: 'pinyon_replicas_skipped_total{job="well"}', values: 3x30}
+      - {series: 'pinyon_migration_slots_migrating{job="ill"}', values: 9x30}
+      - {series: 'pinyon_migration_slots_migrating{job="well"}', values: 9x30}
+      - {series: 'pinyon_migration_bytes_total{job="ill"}', values: 7x30}
+      - {series: 'pinyon_migration_bytes_total{job="well"}', values: 0+7x30}
+      - {series: 'pinyon_replication_skipped_total{job="ill"}', values: 0+1x30}
+      - {series: 'pinyon_replication_skipped_total{job="well"}', values: 3x30}
       - {series: 'pinyon_clocks_ahead_total{job="ill"}', values: 0+1x30}
       - {series: 'pinyon_clocks_ahead_total{job="well"}', values: 3x30}
     promql_expr_test:

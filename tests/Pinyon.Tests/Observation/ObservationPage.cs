@@ -5,25 +5,35 @@ using Pinyon.Observation;
 
 namespace Pinyon.Tests.Observation;
 
-/// <summary>Writes docs/operations/observation.md from the instruments and events that there are.</summary>
+/// <summary>Writes docs/operations/observation.md from a node's instruments and log events.</summary>
 internal static class ObservationPage
 {
     private const string Metrics = """
-        # Metrics, traces and events
+        # Telemetry reference
 
-        This page is generated: `PINYON_APPROVE=1 ./test.sh Pinyon.Tests` writes it anew.
-        [Monitoring](monitoring.md) shows how to collect all this.
+        This page lists the metrics, traces and log events of a node. [Monitoring](monitoring.md) shows how to collect
+        them. The page is generated from the code: run `PINYON_APPROVE=1 ./test.sh Pinyon.Tests` to update it.
 
         ## Metrics
 
-        The meter is `Pinyon`. Every measurement has `pinyon.node`, the node's name; those of a group have
-        `pinyon.group`, which is `unknown` where another member asks for a group that this node does not have. The
-        durations also have `pinyon.operation` and `pinyon.result` (found, not_found, stored, owner_unreachable and so
-        on; done for many keys; answered between members), and their counts are the numbers of requests. The others are
-        the node's own counters, read once when a listener asks for all of them. Nothing is measured while nothing
-        listens.
+        The meter is named `Pinyon`. Nothing is measured unless a listener is attached. The duration histograms are
+        recorded for each request, so their counts are the request counts. All other instruments report the node's own
+        counters, which are read once per scrape.
 
-        | instrument | kind | unit | what |
+        | tag | on | value |
+        |---|---|---|
+        | `pinyon.node` | every measurement | The node's name. |
+        | `pinyon.group` | measurements of a group | The group's name, or `unknown` if this node has no such group. |
+        | `pinyon.member` | `pinyon.peer.call.duration` | The name of the member that was called. |
+        | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
+        | `pinyon.result` | durations | The outcome, such as `found`, `not_found`, `stored` or `owner_unreachable`. |
+        | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
+        | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
+
+        The result is `done` for a successful request that covers several keys, and `answered` for a call between
+        members that received a reply.
+
+        | instrument | kind | unit | description |
         |---|---|---|---|
 
         """;
@@ -32,9 +42,10 @@ internal static class ObservationPage
 
         ## Traces
 
-        The activity source is `Pinyon`. A caller's request is an activity, each call to another member is a client
-        activity below it, and the member continues it as a server activity: the call carries a `traceparent` in its
-        header, and none while nothing listens at its sender. `tracestate` is not carried.
+        The activity source is named `Pinyon`. Each cache request is an activity. Each call to another member is a child
+        activity of kind client, and the receiving member continues the trace with an activity of kind server. Calls
+        between nodes carry a `traceparent` only when tracing is enabled on the calling node. `tracestate` is not
+        propagated.
 
         ```csharp
         builder.Services.AddPinyon(options => options.Name = "node1");
@@ -43,7 +54,7 @@ internal static class ObservationPage
 
         ## Events
 
-        The category is `Pinyon.PinyonNode`; ids are stable.
+        A node logs these events in the category `Pinyon.PinyonNode`. The event IDs are stable.
 
         | id | name | level | message |
         |---|---|---|---|
@@ -61,8 +72,8 @@ internal static class ObservationPage
     {
         Histogram<double> => "histogram",
         ObservableCounter<long> => "counter",
-        ObservableUpDownCounter<long> => "level",
-        _ => throw new ArgumentException($"{instrument.Name} is of no known kind.", nameof(instrument)),
+        ObservableUpDownCounter<long> => "up-down counter",
+        _ => throw new ArgumentException($"{instrument.Name} has an unsupported instrument type.", nameof(instrument)),
     };
 
     private static IEnumerable<(int Id, string Text)> Events() =>

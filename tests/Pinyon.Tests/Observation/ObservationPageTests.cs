@@ -15,7 +15,7 @@ public sealed class ObservationPageTests
 
         string committed = File.Exists(path) ? File.ReadAllText(path) : "";
 
-        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to write the page anew");
+        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to regenerate the page");
     }
 
     private static string Root()

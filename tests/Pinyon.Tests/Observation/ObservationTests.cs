@@ -78,7 +78,7 @@ public sealed class ObservationTests
         measured.Read("pinyon.gets").ShouldBe(new Dictionary<string, double> { ["group=default"] = 2 });
         measured.Read("pinyon.hits").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
         measured.Read("pinyon.entries").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
-        measured.Read("pinyon.bytes")["group=default"].ShouldBe(group.Statistics.Store.Bytes);
+        measured.Read("pinyon.memory.usage")["group=default"].ShouldBe(group.Statistics.Store.Bytes);
     }
 
     [Fact]

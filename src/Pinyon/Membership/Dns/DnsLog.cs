@@ -2,14 +2,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Membership.Dns;
 
+/// <summary>The log messages of <see cref="DnsMembership"/>.</summary>
 internal static partial class DnsLog
 {
     [LoggerMessage(60, LogLevel.Warning,
-        "{Name} cannot be resolved: {Reason}. The members stay as they are, and it is tried again.")]
+        "The DNS name {Name} cannot be resolved: {Reason}. The member list is unchanged, and the lookup will be "
+        + "retried. If this persists, check the name and the DNS server.")]
     public static partial void Failed(ILogger logger, string name, string reason);
 
     [LoggerMessage(61, LogLevel.Warning,
-        "No member answers yet at some or all addresses of {Name}. This node goes on without them, and keeps looking.")]
+        "No member has replied yet at one or more addresses of the DNS name {Name}. This node starts without those "
+        + "members and keeps trying. If this persists, check that their peer ports are reachable.")]
     public static partial void Incomplete(ILogger logger, string name);
 
     [LoggerMessage(62, LogLevel.Critical, "{Conflict}")]

@@ -5,24 +5,35 @@ using Pinyon.Observation;
 
 namespace Pinyon.Membership.Dns;
 
-/// <summary>The members at the addresses of one DNS name, such as a service of Compose or a headless one of Kubernetes.
+/// <summary>
+/// A membership provider that discovers the members from the IP addresses of one DNS name, such as a Docker Compose
+/// service or a Kubernetes headless service.
 /// </summary>
 /// <remarks>
-/// The name is resolved every five seconds, and when a member starts. Each new address is asked which member is there,
-/// so that slots follow names and not addresses. A name that cannot be resolved changes nothing.
+/// The name is resolved every five seconds, and also when a member starts. Each new address is probed for its member's
+/// name, so that slots are assigned to names rather than addresses. If the DNS lookup fails, the member list is
+/// unchanged.
 /// </remarks>
 internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsyncDisposable
 {
-    /// <summary>.NET does not tell how long an answer is valid (decision 17).</summary>
+    /// <summary>
+    /// The time between DNS lookups. It is fixed because .NET does not expose the TTL of a DNS record (decision 17).
+    /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a start waits until a member answers at each of the addresses.</summary>
+    /// <summary>How long a starting node waits for a member to reply at every resolved address.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often it looks until then: others may be starting too.</summary>
+    /// <summary>
+    /// The time between DNS lookups while this node is joining, and the minimum time between any two lookups. It is
+    /// short because other members may be starting too.
+    /// </summary>
     private static readonly TimeSpan JoinInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>After so many answers an address is asked again: containers get each other's addresses.</summary>
+    /// <summary>
+    /// The number of DNS lookups after which all known addresses are probed again, because a container can take over
+    /// the address of another one.
+    /// </summary>
     private const int AskAgain = 12;
 
     private readonly Member _self;
@@ -40,13 +51,16 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
     private readonly Task _running;
     private volatile TaskCompletionSource _news = new();
 
-    /// <summary>Begins to look for members.</summary>
-    /// <param name="self">This node, with the address at which others reach it.</param>
-    /// <param name="name">The name, and the port at which all members listen for peers.</param>
-    /// <param name="probe">Asks addresses which member is there.</param>
-    /// <param name="loggers">Where it is logged that the name cannot be resolved; null: nowhere.</param>
-    /// <param name="time">The clock; null: the system's.</param>
-    /// <exception cref="ArgumentException">This node has a weight, by which it alone would deal the slots.</exception>
+    /// <summary>Creates the provider and starts resolving the DNS name in the background.</summary>
+    /// <param name="self">This node, with the address at which other members reach it.</param>
+    /// <param name="name">The DNS name to resolve, and the peer port on which all members listen.</param>
+    /// <param name="probe">Identifies the member at each resolved address.</param>
+    /// <param name="loggers">The logger factory for reporting failed lookups, or null to log nothing.</param>
+    /// <param name="time">The time provider, or null to use the system clock.</param>
+    /// <exception cref="ArgumentException">
+    /// The weight of <paramref name="self"/> is not 1. Other members cannot learn a weight through DNS, so they would
+    /// assign the slots differently.
+    /// </exception>
     public DnsMembership(
         Member self, HostPort name, IMemberProbe probe, ILoggerFactory? loggers = null, TimeProvider? time = null)
         : this(self, name, probe, loggers, time, System.Net.Dns.GetHostAddressesAsync)
@@ -66,7 +80,9 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         ArgumentNullException.ThrowIfNull(probe);
         if (self.Weight != 1)
         {
-            throw new ArgumentException("The others cannot learn a weight by DNS; leave it at 1.", nameof(self));
+            throw new ArgumentException(
+                "DNS membership requires a weight of 1, because other members cannot learn a weight through DNS.",
+                nameof(self));
         }
 
         _name = name;
@@ -75,7 +91,8 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         _time = time ?? TimeProvider.System;
         _start = _time.GetTimestamp();
         _logger = new QuietLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
-        _self = self with { Instance = (ulong)_time.GetUtcNow().UtcTicks };   // the older of two has the lower one
+        // The start time serves as the run ID, so in a name conflict the older node has the lower ID.
+        _self = self with { Instance = (ulong)_time.GetUtcNow().UtcTicks };
         _members = new ListedMembers(_self, probe, Interval, _time);
         _running = RunAsync();
     }
@@ -99,7 +116,8 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         }
         catch (TimeoutException)
         {
-            // A conflict that shows from now on is logged; one that came just now is this caller's.
+            // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
+            // now, the await throws it to this caller.
             if (!_found.TrySetResult()) await _found.Task;
             DnsLog.Incomplete(_logger, _name.Host);
         }
@@ -114,7 +132,7 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
 
     void IPolledMembership.LookSoon() => _news.TrySetResult();
 
-    /// <summary>Looks for members no more.</summary>
+    /// <summary>Stops the DNS lookups and the probing of members.</summary>
     public async ValueTask DisposeAsync()
     {
         await _ended.CancelAsync();
@@ -147,19 +165,23 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
             }
 
             bool isJoining = !_found.Task.IsCompleted && _time.GetElapsedTime(_start) < LongestJoin;
-            var soonest = Task.Delay(JoinInterval, _time, _ended.Token);   // however much news there is
+            // Requests for an early poll never shorten the delay below this minimum.
+            var soonest = Task.Delay(JoinInterval, _time, _ended.Token);
             Task usual = isJoining ? soonest : Task.Delay(Interval, _time, _ended.Token);
             await Task.WhenAny(usual, Task.WhenAll(soonest, _news.Task));
         }
     }
 
-    /// <summary>Resolves the name, and asks the addresses that are new.</summary>
-    /// <returns>Whether a member is known at each of them.</returns>
+    /// <summary>
+    /// Resolves the DNS name, probes the new addresses (or all addresses if <paramref name="asksAll"/> is set), and
+    /// updates the member list.
+    /// </summary>
+    /// <returns>True if a member has been identified at every resolved address.</returns>
     private async Task<bool> LookAsync(bool asksAll)
     {
         IPAddress[] addresses = await _resolve(_name.Host, _ended.Token);
 
-        // An address that was missing for a while may have another member when it comes back.
+        // Forget the addresses that DNS no longer lists, because they may belong to another member when they reappear.
         foreach (IPAddress gone in _known.Keys.Except(addresses)) _known.Remove(gone);
         IPAddress[] asked = [.. addresses.Where(address => asksAll || !_known.ContainsKey(address)).Distinct()];
         Member?[] found = await Task.WhenAll(asked.Select(AskAsync));
@@ -174,7 +196,10 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         return addresses.All(_known.ContainsKey);
     }
 
-    /// <summary>A member has answered at a new address, and DNS may still list its old one.</summary>
+    /// <summary>
+    /// Probes the previous addresses of a member that has replied at a new address, and removes or updates them. DNS
+    /// may still list the old addresses.
+    /// </summary>
     private async Task CheckOldAddressesAsync(string name)
     {
         foreach ((IPAddress address, _) in _known.Where(known => known.Value.Name == name).ToArray())
@@ -184,7 +209,10 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         }
     }
 
-    /// <summary>In the same order each time: a member with two addresses must not move from one to the other.</summary>
+    /// <summary>
+    /// Returns the members known at the given addresses, sorted by host. The stable order prevents a member with two
+    /// addresses from alternating between them.
+    /// </summary>
     private IEnumerable<Member> MembersAt(IPAddress[] addresses) => addresses
         .Select(address => _known.GetValueOrDefault(address))
         .OfType<Member>()
@@ -199,6 +227,7 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
             throw new NameTakenException(member);
         }
 
-        return member with { Instance = 0 };   // a restart in place changes no address, and is not seen
+        // Omit the run ID, because this provider does not detect a restart at the same address.
+        return member with { Instance = 0 };
     }
 }

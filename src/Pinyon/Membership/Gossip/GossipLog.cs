@@ -4,39 +4,46 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>What a <see cref="GossipMembership"/> logs; the node itself logs the changes of its members.</summary>
+/// <summary>
+/// The log messages of <see cref="GossipMembership"/>. Joins and departures of members are logged by the node instead.
+/// </summary>
 internal static partial class GossipLog
 {
     [LoggerMessage(30, LogLevel.Warning,
-        "{Count} messages of gossip were dropped or cut, the last one since {Reason}.")]
+        "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Check the cluster "
+        + "name, version and clock of the other nodes.")]
     public static partial void Dropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
-        "No member answers at {Seeds}: {Reason}. This node goes on alone, and keeps trying. Until it finds others, it "
-        + "does not see their writes and removals.")]
+        "No member replied at the seed addresses {Seeds}: {Reason}. This node starts alone and keeps trying to join. "
+        + "Until it joins, it does not see writes and removals made on other nodes.")]
     public static partial void Alone(ILogger logger, string seeds, string reason);
 
     [LoggerMessage(34, LogLevel.Warning,
-        "The node at {Address} is in another cluster than '{Cluster}'. This node goes on alone, and keeps trying: give "
-        + "both the same name of the cluster (--cluster), or this one other addresses to join.")]
+        "The node at {Address} does not belong to cluster '{Cluster}'. This node starts alone and keeps trying to "
+        + "join. Set the same --cluster on both nodes, or change --join on this node.")]
     public static partial void Refused(ILogger logger, string address, string cluster);
 
-    [LoggerMessage(32, LogLevel.Error, "Gossip failed {Count} times, and goes on.")]
-    public static partial void Failed(ILogger logger, long count, Exception fault);
+    [LoggerMessage(32, LogLevel.Error, "The gossip timer failed {Count} times with an exception. Gossip continues.")]
+    public static partial void Failed(ILogger logger, long count, Exception exception);
 
     [LoggerMessage(33, LogLevel.Critical, "{Conflict}")]
     public static partial void NameTaken(ILogger logger, string conflict);
 
-    /// <summary>Why no other node answered, as far as this one can tell: the end of a sentence.</summary>
-    /// <param name="failure">Why a message could not be sent; null: all were read, and none was answered.</param>
+    /// <summary>Returns the probable reason why no seed replied, as a phrase for a log message.</summary>
+    /// <param name="failure">
+    /// The exception from sending to a seed, or null if all messages were delivered but none was answered.
+    /// </param>
     public static string Describe(Exception? failure) => failure switch
     {
-        null => "the nodes there do not gossip, they have a list of members",
+        null => "those nodes use a member list instead of gossip",
         SocketException { SocketErrorCode: SocketError.TryAgain } => "the host name does not resolve",
-        SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,   // without the address
-        OperationCanceledException => "it is silent there",
-        AuthenticationException { Message: ['i', 't', ..] } => failure.Message,   // ours; the others are of TLS itself
-        _ => "connections are closed there; check that it is the port of members, not of HTTP, and that all members "
-            + "have the same secret",
+        // Use the plain error text, without the address.
+        SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,
+        OperationCanceledException => "the connection timed out",
+        // Pinyon's own certificate errors start with "it". Other authentication errors come from the TLS stack.
+        AuthenticationException { Message: ['i', 't', ..] } => failure.Message,
+        _ => "the remote side closed the connection; check that the address has the peer port, not the HTTP port, "
+            + "and that all members have the same secret",
     };
 }

@@ -5,21 +5,26 @@ using Pinyon.Observation;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>Members that find each other through any live one, and agree among themselves on who is dead.</summary>
+/// <summary>
+/// A membership provider that uses gossip (SWIM with the Lifeguard extensions). A node joins through any live member,
+/// and the members detect failures among themselves, without a central service.
+/// </summary>
 /// <remarks>
-/// Gives <see cref="GossipNode"/> its clock and its messages. A transport makes it, and the port of members has to hand
-/// on what comes for it.
+/// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
+/// creates the instance, and the peer port must pass incoming gossip messages to it.
 /// </remarks>
 internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
 {
-    /// <summary>How long a start waits for other members.</summary>
+    /// <summary>How long a starting node waits for another member to reply.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromMilliseconds(GossipTimes.Join);
 
-    /// <summary>How long a leave is passed on before this node is silent.</summary>
+    /// <summary>How long a leaving node continues to gossip, so that the announcement of its leave spreads.</summary>
     private static readonly TimeSpan Farewell = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A day: how far ahead of the time an incarnation is believed, as a version is. A rumor with the highest
-    /// one that there is could not be refuted.</summary>
+    /// <summary>
+    /// How far an incarnation number may be ahead of this node's wall clock, in milliseconds (one day, as for entry
+    /// versions). Without a limit, a rumor with the maximum incarnation could never be refuted.
+    /// </summary>
     private const ulong MostAhead = 86_400_000;
 
     private const ConfigureAwaitOptions Quietly =
@@ -50,11 +55,14 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     private long _due;
     private bool _isLeaving;
 
-    /// <param name="options">This node, with an instance of its own, and where others may be.</param>
-    /// <param name="transport">Carries the messages.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">Where trouble is logged.</param>
-    /// <exception cref="ArgumentException">Others could not read what this node says of itself.</exception>
+    /// <summary>Creates the provider and starts gossiping.</summary>
+    /// <param name="options">This node, with a unique run ID, and the seed addresses.</param>
+    /// <param name="transport">Sends gossip messages to other nodes.</param>
+    /// <param name="time">The time provider for timers and incarnation numbers.</param>
+    /// <param name="logger">The logger for gossip problems.</param>
+    /// <exception cref="ArgumentException">
+    /// This node's zone or client endpoints exceed the limits of the gossip protocol.
+    /// </exception>
     internal GossipMembership(GossipOptions options, IGossipTransport transport, TimeProvider time, ILogger logger)
     {
         if (GossipCodec.FaultOf(options.Self) is { } fault)
@@ -91,7 +99,7 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// <inheritdoc/>
     public CancellationToken NameTaken => _nameTaken.Token;
 
-    /// <summary>What the gossip came to so far.</summary>
+    /// <summary>This node's gossip counters since it started.</summary>
     internal GossipStatistics Statistics
     {
         get
@@ -104,10 +112,12 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
         _members.WatchAsync(cancellationToken);
 
-    /// <summary>Waits until another member has answered, at most 5 s; then this node goes on alone and keeps
-    /// trying.</summary>
-    /// <remarks>Call it when the port of members is open, and before clients are served.</remarks>
-    /// <exception cref="NameTakenException">Another node has this node's name.</exception>
+    /// <summary>
+    /// Waits up to 5 seconds for another member to reply. After that, this node continues alone and keeps trying to
+    /// join.
+    /// </summary>
+    /// <remarks>Call this after the peer port is open and before serving clients.</remarks>
+    /// <exception cref="NameTakenException">Another running node has this node's name.</exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         try
@@ -116,15 +126,18 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            // A conflict that shows from now on is logged; one that came just now is this caller's.
+            // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
+            // now, the await throws it to this caller.
             if (!_introduced.TrySetResult()) await _introduced.Task;
             if (_refusal is { From: var other }) GossipLog.Refused(_logger, $"{other.Address}", _options.Cluster);
             else GossipLog.Alone(_logger, string.Join(", ", _options.Seeds), GossipLog.Describe(_silence));
         }
     }
 
-    /// <summary>Tells the others that this node goes, so that they do not take it for dead. It owns nothing from then
-    /// on, and still forwards requests.</summary>
+    /// <summary>
+    /// Announces to the other members that this node is leaving, so that they do not report it as failed. Afterwards
+    /// this node is assigned no slots, but still forwards requests.
+    /// </summary>
     public async Task LeaveAsync()
     {
         lock (_stepping)
@@ -138,14 +151,19 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         if (isHeard) await Task.Delay(Farewell, _time, _ended.Token).ConfigureAwait(Quietly);
     }
 
-    /// <summary>Ends the gossip, without a word to others if <see cref="LeaveAsync"/> was not called.</summary>
+    /// <summary>
+    /// Stops gossiping. Unless <see cref="LeaveAsync"/> was called first, the other members are not notified and will
+    /// detect a failure.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _timer.DisposeAsync();
         await _ended.CancelAsync();
     }
 
-    /// <summary>Takes a message that came by the port of members.</summary>
+    /// <summary>
+    /// Decodes and processes a gossip message that arrived on the peer port. Invalid messages are counted and logged.
+    /// </summary>
     internal void Receive(ReadOnlySpan<byte> bytes)
     {
         GossipFault fault = GossipCodec.Read(bytes, _options.Cluster, out GossipMessage? message);
@@ -169,26 +187,39 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         }
     }
 
-    /// <summary>A node that looks for its cluster here learns from any message that this is another one.</summary>
+    /// <summary>
+    /// Handles a message from a node of another cluster. A join attempt gets an empty reply, from which the sender
+    /// learns that the cluster names differ. Any other message is recorded as such a reply to this node's own join
+    /// attempt.
+    /// </summary>
     private void Refuse(GossipMessage foreign)
     {
-        if (foreign.Kind is not GossipKind.Pull) _refusal = foreign;
-        else _ = SendAsync(new(foreign.From, new(GossipKind.Rumors) { From = GossipPeer.Of(_options.Self) }));
+        if (foreign.Kind is not GossipKind.Pull)
+        {
+            _refusal = foreign;
+            return;
+        }
+
+        var reply = new GossipMessage(GossipKind.Rumors) { From = GossipPeer.Of(_options.Self) };
+        _ = SendAsync(new Outgoing(foreign.From, reply));
     }
 
     private long Now => (long)_time.GetElapsedTime(_start).TotalMilliseconds;
 
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>The last incarnation that is believed. A wall clock that is set back changes nothing.</summary>
+    /// <summary>
+    /// The highest incarnation number that this node accepts in a rumor. It is one day ahead of the wall clock, or of
+    /// the start time plus the uptime if that is later, so that setting the wall clock back has no effect.
+    /// </summary>
     private ulong LastCredible => Math.Max(WallMilliseconds, _incarnation + (ulong)Now) + MostAhead;
 
     private static string Describe(GossipFault fault) => fault switch
     {
         GossipFault.OtherCluster => "its sender belongs to another cluster",
-        GossipFault.OtherVersion => "its sender speaks other versions of the protocol",
-        GossipFault.TooFarAhead => "it has a time more than a day ahead of this node's clock",
-        _ => "it was damaged",
+        GossipFault.OtherVersion => "its sender uses an incompatible protocol version",
+        GossipFault.TooFarAhead => "its timestamp is more than a day ahead of this node's clock",
+        _ => "it was malformed",
     };
 
     private void Tick()
@@ -199,7 +230,8 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         }
         catch (Exception fault)
         {
-            // Nothing above a timer takes an exception: it would end the process.
+            // Log the exception instead of rethrowing it, because an unhandled exception in a timer callback terminates
+            // the process.
             lock (_stepping)
             {
                 _failure = fault;
@@ -210,7 +242,9 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         lock (_stepping) Schedule(isTick: true);
     }
 
-    /// <summary>Sets the next tick, or brings it forward.</summary>
+    /// <summary>
+    /// Sets the timer for the next tick. Unless a tick has just run, the timer is only moved to an earlier time.
+    /// </summary>
     private void Schedule(bool isTick)
     {
         long wait = _node.Wait;
@@ -219,7 +253,10 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         _timer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Has the state machine take a step, publishes what changed, and sends what it says.</summary>
+    /// <summary>
+    /// Runs one step of the gossip state machine under the lock, publishes any membership change, and sends the
+    /// resulting messages.
+    /// </summary>
     private void Step(Func<GossipNode, long, IReadOnlyList<Outgoing>> step)
     {
         if (_ended.IsCancellationRequested) return;
@@ -236,7 +273,10 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         else if (_node.HasJoined) _introduced.TrySetResult();
     }
 
-    /// <summary>Publishes the living. A node that has left is not among them.</summary>
+    /// <summary>
+    /// Publishes a snapshot of the alive and suspect members, if they have changed. After this node has left, the
+    /// snapshot excludes it.
+    /// </summary>
     private void Publish()
     {
         _changes = _node.Changes;
@@ -255,8 +295,9 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         }
         catch (Exception fault)
         {
-            // The receiver is gone, or cannot be reached: what follows from that is not decided here.
-            // A node that refuses this one is worth more words than a port at which nothing listens.
+            // The receiver is unreachable, and the state machine decides what follows from that. Save the most
+            // informative error for the join warning: a rejection by a node explains more than a socket error or a
+            // timeout.
             if (_silence is null or SocketException or OperationCanceledException) _silence = fault;
             Step((node, now) => node.Fail(outgoing.To, now));
         }
@@ -266,7 +307,8 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     {
         if (_nameTaken.IsCancellationRequested) return;
         var conflict = new NameTakenException(rival);
-        _ = _nameTaken.CancelAsync();   // first: JoinAsync ends with what follows, and its caller may look at it
+        // Cancel the token before failing the join, because the caller of JoinAsync may check the token.
+        _ = _nameTaken.CancelAsync();
         if (!_introduced.TrySetException(conflict)) GossipLog.NameTaken(_logger, conflict.Message);
     }
 }

@@ -2,31 +2,40 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>One node's part in the gossip by which members find each other and notice deaths.</summary>
+/// <summary>
+/// Implements one node's part of the SWIM gossip protocol, by which members discover each other and detect failures.
+/// </summary>
 /// <remarks>
-/// A state machine: messages and ticks in, messages out. It has no clock, socket, task or lock; its caller makes one
-/// call at a time.
+/// This is a state machine: it receives messages and ticks, and returns the messages to send. It has no clock, socket,
+/// task or lock, so the caller must not call it concurrently.
 /// </remarks>
 internal sealed class GossipNode
 {
-    // SWIM [1] with the additions of Lifeguard [2], and with Serf's contact to the dead [3].
+    // The protocol is SWIM [1] with the extensions of Lifeguard [2] and Serf's reconnection to dead members [3].
     //
-    //   Probe      Each member pings one other a second, in a shuffled round; if that does not answer, others ping it
-    //              too. One that still does not answer becomes suspect: it keeps its slots, and has 4 s and more to
-    //              refute (Suspicion) before it counts as dead.
-    //   Rumors     What changed travels with every message, and to 3 random members each 200 ms, from each member a few
-    //              times only. All members keep the rumor that beats the others (Rumor), so all tables become equal.
-    //   Incarnation  Only a member raises its own. So one that hears that it is suspect or dead refutes that for good.
-    //   Push/pull  Pings carry a fingerprint of the table; two members whose tables stay different exchange them.
-    //   Contact    Seeds and dead members are asked for their table for ever: so a node joins, and so a split heals.
+    // * Probing. Each member pings one other member per second, in shuffled rounds. If the target does not reply, other
+    //   members are asked to ping it. A target that still does not reply becomes suspect. It retains its slots, and has
+    //   at least 4 s to refute the suspicion (see Suspicion) before it is declared dead.
+    // * Rumors. State changes are piggybacked on every message, and also sent to 3 random members every 200 ms. Each
+    //   member retransmits a rumor only a few times. All members retain the rumor with the highest precedence (see
+    //   Rumor), so their member tables converge.
+    // * Incarnations. Only a member itself increases its incarnation number. A member that is reported as suspect or
+    //   dead can therefore refute that report conclusively.
+    // * Push/pull. Pings carry a checksum of the member table. Two members whose tables stay different exchange them in
+    //   full.
+    // * Reconnection. Seeds and dead members are periodically asked for their tables. This is how a node joins, and how
+    //   a network partition heals.
     //
-    // A pause of this process is not counted as time: nothing that fell due in it is held against others.
+    // Time during which this process was paused is not counted, so timeouts that expire in a pause do not make other
+    // members suspect.
     //
-    // [1] A. Das, I. Gupta, A. Motivala: SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
-    //     Protocol, DSN 2002.   [2] A. Dadgar, J. Phillips, J. Currey: Lifeguard: Local Health Awareness for More
-    //     Accurate Failure Detection, DSN-W 2018.   [3] The documentation of HashiCorp's Serf, "Gossip Protocol".
+    //   [1] A. Das, I. Gupta, A. Motivala: SWIM: Scalable Weakly-consistent Infection-style Process Group
+    //       Membership Protocol, DSN 2002.
+    //   [2] A. Dadgar, J. Phillips, J. Currey: Lifeguard: Local Health Awareness for More Accurate Failure
+    //       Detection, DSN-W 2018.
+    //   [3] The documentation of HashiCorp's Serf, "Gossip Protocol".
 
-    /// <summary>Members that hear directly that this node leaves.</summary>
+    /// <summary>The maximum number of members that this node notifies directly when it leaves.</summary>
     private const int Farewells = 32;
 
     private readonly IReadOnlyList<HostPort> _seeds;
@@ -46,11 +55,15 @@ internal sealed class GossipNode
     private long _nextExchange;
     private long _contactInterval = GossipTimes.FirstContact;
 
-    /// <param name="self">This node. Its instance is a random number that no other process has.</param>
-    /// <param name="incarnation">Greater than that of its former processes: milliseconds of the wall clock.</param>
-    /// <param name="seeds">Where other members may be; this node may be among them.</param>
-    /// <param name="random">Chance.</param>
-    /// <param name="now">The time, in milliseconds of a clock that never goes back.</param>
+    /// <summary>Creates the gossip state machine for this node.</summary>
+    /// <param name="self">This node. Its run ID must be a random number that no other process uses.</param>
+    /// <param name="incarnation">
+    /// The initial incarnation number, which must exceed those of this node's earlier processes. Use the wall clock in
+    /// milliseconds.
+    /// </param>
+    /// <param name="seeds">The addresses to contact in order to join. They may include this node's own address.</param>
+    /// <param name="random">The random number generator for choosing members and for jitter.</param>
+    /// <param name="now">The current monotonic time, in milliseconds.</param>
     public GossipNode(Member self, ulong incarnation, IReadOnlyList<HostPort> seeds, Random random, long now)
     {
         _seeds = [.. seeds.Where(seed => seed != self.Address)];
@@ -64,25 +77,30 @@ internal sealed class GossipNode
         if (_isAlone) _own.Introduce(_time);
     }
 
-    /// <summary>The members with this node, in no order.</summary>
+    /// <summary>The latest known state of every member, including this node, in no particular order.</summary>
     public IEnumerable<Rumor> Members => _own.IsIntroduced
         ? _table.All
         : _table.All.Where(rumor => rumor.Name != _own.Rumor.Name).Append(_own.Rumor);
 
-    /// <summary>Grows with each change of <see cref="Members"/>.</summary>
+    /// <summary>A counter that increases whenever <see cref="Members"/> changes.</summary>
     public long Changes => _table.Changes;
 
-    /// <summary>Whether this node has compared itself with another member, or needs none.</summary>
+    /// <summary>
+    /// Whether this node has started to announce itself. It does so once another member's table has shown that its name
+    /// is free, or if it has no other seed to contact.
+    /// </summary>
     public bool IsIntroduced => _own.IsIntroduced;
 
-    /// <summary>Whether it also knows another member. Two that start at once are introduced to each other by tables in
-    /// which neither of them is yet.</summary>
+    /// <summary>
+    /// Whether this node has announced itself and either knows another live member or has no other seed. Announcing is
+    /// not enough: two nodes that start at the same time exchange tables that contain neither of them.
+    /// </summary>
     public bool HasJoined => IsIntroduced && (_isAlone || _table.Living > 1);
 
     /// <inheritdoc cref="OwnRecord.Rival"/>
     public Member? Rival => _own.Rival;
 
-    /// <summary>Whether there are rumors to pass on, and someone to hear them.</summary>
+    /// <summary>Whether there are rumors to spread and at least one other live member to send them to.</summary>
     public bool HasRumors => _rumors.Count > 0 && _table.Living > 1;
 
     public GossipStatistics Statistics => new()
@@ -94,12 +112,25 @@ internal sealed class GossipNode
         Health = _prober.Health,
     };
 
-    /// <summary>How long the next tick may wait.</summary>
-    public long Wait => IsIntroduced && !HasRumors && !_table.HasSuspects && _prober.Next is { } next
-        ? next > _time ? Math.Min(next - _time, GossipTimes.IdleTick) : GossipTimes.IdleTick
-        : GossipTimes.Tick;
+    /// <summary>
+    /// The maximum delay until the next call of <see cref="Tick"/>, in milliseconds. It is longer while the protocol is
+    /// idle.
+    /// </summary>
+    public long Wait
+    {
+        get
+        {
+            bool isIdle = IsIntroduced && !HasRumors && !_table.HasSuspects;
+            if (!isIdle || _prober.Next is not { } next) return GossipTimes.Tick;
+            return next > _time ? Math.Min(next - _time, GossipTimes.IdleTick) : GossipTimes.IdleTick;
+        }
+    }
 
-    /// <summary>Does what is due; called after <see cref="Wait"/>.</summary>
+    /// <summary>
+    /// Runs the protocol's timers: probes, suspicion timeouts, gossip and reconnection. Call it again after
+    /// <see cref="Wait"/> milliseconds.
+    /// </summary>
+    /// <returns>The messages to send.</returns>
     public IReadOnlyList<Outgoing> Tick(long now)
     {
         Advance(now);
@@ -123,7 +154,8 @@ internal sealed class GossipNode
         return _outbox.Take();
     }
 
-    /// <summary>Takes a message.</summary>
+    /// <summary>Processes a gossip message from another node.</summary>
+    /// <returns>The messages to send.</returns>
     public IReadOnlyList<Outgoing> Receive(GossipMessage message, long now)
     {
         Advance(now);
@@ -136,7 +168,8 @@ internal sealed class GossipNode
 
         bool isTable = message.Kind is GossipKind.Push or GossipKind.PushPull;
 
-        // Before this node is introduced, only a whole table counts: it says whether the name is free.
+        // Until this node has announced itself, it accepts rumors only from a member table, because only a table shows
+        // whether its name is already in use.
         if (isTable || IsIntroduced)
         {
             foreach (Rumor rumor in message.Rumors) Hear(rumor, isTable, message.From.Name);
@@ -147,7 +180,11 @@ internal sealed class GossipNode
         return _outbox.Take();
     }
 
-    /// <summary>Learns that a message could not be sent.</summary>
+    /// <summary>
+    /// Reports that a message to <paramref name="to"/> could not be sent. If that member is being probed, the indirect
+    /// probes start immediately.
+    /// </summary>
+    /// <returns>The messages to send.</returns>
     public IReadOnlyList<Outgoing> Fail(GossipPeer to, long now)
     {
         Advance(now);
@@ -155,11 +192,13 @@ internal sealed class GossipNode
         return _outbox.Take();
     }
 
-    /// <summary>Leaves: others hear that this node goes, and do not take it for dead.</summary>
+    /// <summary>Marks this node as left and announces that, so that other members do not report it as failed.</summary>
+    /// <returns>The messages to send.</returns>
     public IReadOnlyList<Outgoing> Leave(long now)
     {
         Advance(now);
-        if (Rival is not null) return [];   // others would take it for the leave of the node that has the name
+        // In a name conflict, announce nothing: members would apply the leave to the other node with this name.
+        if (Rival is not null) return [];
         _own.Leave(_time);
         if (!IsIntroduced) return [];
         foreach (Member member in _table.Pick(Farewells, _random)) _outbox.Spread(GossipPeer.Of(member), _own.Rumor);
@@ -201,14 +240,16 @@ internal sealed class GossipNode
             return;
         }
 
-        // A table may be old. What it says of the dead is checked, or not kept if they are not known here.
+        // A member table may be out of date. Ignore its dead or departed members if they are unknown here, and treat a
+        // known member that it lists as dead as only suspect.
         if (isTable && !rumor.Member.IsLiving)
         {
             if (_table.Find(rumor.Name) is null) return;
             if (rumor.State is MemberState.Dead) rumor = rumor.As(MemberState.Suspect, from);
         }
 
-        // Who dies has been suspect for seconds. After a split the other side may still say it of one that is alive.
+        // Accept a death only for a member that has been suspect here for a while; otherwise treat it as a suspicion.
+        // After a network partition, the other side may still report a live member as dead.
         if (rumor.State is MemberState.Dead && !_table.MayBeDead(rumor.Name, _time))
         {
             rumor = rumor.As(MemberState.Suspect, from);
@@ -221,11 +262,12 @@ internal sealed class GossipNode
     {
         bool wasLiving = _table.Find(rumor.Name)?.Member.IsLiving == true;
         if (!_table.Learn(rumor, _time)) return;
-        if (IsIntroduced) _rumors.Add(rumor);   // what a new member learns, the others know
+        // A joining node does not spread the rumors that it receives, because the other members already know them.
+        if (IsIntroduced) _rumors.Add(rumor);
         if (!wasLiving && rumor.Member.IsLiving) _prober.Include(rumor.Name);
     }
 
-    /// <summary>Passes rumors on.</summary>
+    /// <summary>Sends the pending rumors to a few random members, and schedules the next gossip round.</summary>
     private void Gossip()
     {
         _nextGossip = _time + GossipTimes.GossipInterval;
@@ -236,7 +278,10 @@ internal sealed class GossipNode
         }
     }
 
-    /// <summary>Asks some of the nodes that should be members and are not.</summary>
+    /// <summary>
+    /// Requests the member table from a few dead members and from seeds that are not live members, in order to join the
+    /// cluster or heal a network partition. Schedules the next attempt with backoff.
+    /// </summary>
     private void Contact()
     {
         _table.Forget(_time);
@@ -244,7 +289,8 @@ internal sealed class GossipNode
         GossipPeer[] seeds = [.. _seeds.Where(seed => !living.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.Dead.Select(GossipPeer.Of)];
 
-        // One seed and the two latest deaths come first: they are the most likely to be across a split.
+        // Contact one seed and the two most recently dead members first, because they are the most likely to be on the
+        // other side of a network partition.
         _random.Shuffle(seeds);
         GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
         _random.Shuffle(others);
@@ -261,9 +307,14 @@ internal sealed class GossipNode
         _contactInterval = Math.Min(2 * _contactInterval, GossipTimes.ContactInterval);
     }
 
-    /// <summary>Asks for the table of a member that still believes something else when all should have heard.</summary>
-    /// <remarks>A node that knows no other one asks at once: it was killed, and is pinged as the one that it was. So it
-    /// finds the others even if it has no seed, or these are down.</remarks>
+    /// <summary>
+    /// Requests the member table of a ping's sender if its table checksum still differs from this node's after rumors
+    /// have had time to spread.
+    /// </summary>
+    /// <remarks>
+    /// A node that knows no other member requests the table immediately. Such a node has probably restarted and is
+    /// being pinged as its previous process, so it can rejoin even if it has no reachable seed.
+    /// </remarks>
     private void Compare(GossipMessage ping)
     {
         bool isAlone = _table.Living <= 1;
@@ -273,7 +324,10 @@ internal sealed class GossipNode
         _outbox.Send(ping.From, GossipKind.Pull);
     }
 
-    /// <summary>Takes the time. A pause of this process counts as a sign of its trouble, and not as time.</summary>
+    /// <summary>
+    /// Advances the protocol's clock to <paramref name="now"/>. A gap longer than the probe interval means that this
+    /// process was paused: it counts as a single tick, and worsens the local health score.
+    /// </summary>
     private void Advance(long now)
     {
         long passed = Math.Max(now - _last, 0);

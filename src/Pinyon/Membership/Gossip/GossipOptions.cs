@@ -1,20 +1,20 @@
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>How a node finds the others by gossip.</summary>
+/// <summary>The options with which a node joins a cluster by gossip.</summary>
 internal sealed record GossipOptions
 {
-    /// <summary>This node: its name, and the address where all others reach it.</summary>
+    /// <summary>This node, with its name and the address at which all other members can reach it.</summary>
     public required Member Self { get; init; }
 
     /// <summary>
-    /// Where other members may be, this node among them or not; any one that lives is enough. None, the default: this
-    /// node waits for others to join it.
+    /// The peer addresses that this node contacts in order to join. One live seed is enough, and the list may include
+    /// this node. If the list is empty, the default, this node starts a new cluster and waits for others to join.
     /// </summary>
     public IReadOnlyList<HostPort> Seeds { get; init; } = [];
 
     /// <summary>
-    /// The name of the cluster, default <c>pinyon</c>. Members of other clusters are not heard, even if they have the
-    /// same secret.
+    /// The name of the cluster. The default is <c>pinyon</c>. Gossip from nodes with a different cluster name is
+    /// ignored, even if they have the same secret.
     /// </summary>
     public string Cluster { get; init; } = "pinyon";
 }

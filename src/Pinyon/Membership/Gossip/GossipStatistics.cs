@@ -2,26 +2,35 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>What the gossip of a node came to since it started; all zero for a node with another source of members.
+/// <summary>
+/// A node's gossip counters since it started. All values are zero if the node uses another membership provider.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct GossipStatistics
 {
-    /// <summary>Members that did not answer this node, neither directly nor through others.</summary>
+    /// <summary>
+    /// The number of times that this node suspected a member because it replied to neither direct nor indirect pings.
+    /// </summary>
     public long Suspicions { get; init; }
 
-    /// <summary>Times this node had to say that it lives.</summary>
+    /// <summary>The number of times that this node refuted a rumor that it was suspect or dead.</summary>
     public long Refutes { get; init; }
 
-    /// <summary>Members that counted as dead here and were not.</summary>
+    /// <summary>The number of times that a member that this node considered dead turned out to be alive.</summary>
     public long FalseDeaths { get; init; }
 
-    /// <summary>Changes of what this node believes of a member.</summary>
+    /// <summary>The number of changes to this node's member table, such as joins, suspicions and deaths.</summary>
     public long Changes { get; init; }
 
-    /// <summary>Messages that were damaged, of other clusters or versions, or too far ahead in time.</summary>
+    /// <summary>
+    /// The number of gossip messages that were dropped or partly ignored because they were malformed, came from another
+    /// cluster or protocol version, or had timestamps too far in the future.
+    /// </summary>
     public long Dropped { get; init; }
 
-    /// <summary>1 = this node is well; up to 8: it has trouble itself, and is that much more patient.</summary>
+    /// <summary>
+    /// The factor by which this node multiplies its probe timeouts, from 1 (healthy) to 8. It rises when this node
+    /// itself appears to be slow or cut off.
+    /// </summary>
     public int Health { get; init; }
 }

@@ -1,72 +1,116 @@
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>The numbers of the algorithm, those of memberlist for local networks. Times are milliseconds.</summary>
+/// <summary>
+/// The parameters of the gossip protocol, based on HashiCorp memberlist's defaults for local networks. All times are in
+/// milliseconds.
+/// </summary>
 /// <remarks>
-/// Shorter times notice a death sooner and declare more deaths that are none: ten members with pauses of 2 s had 48
-/// false deaths in 600 s with half of these times, and none with these.
+/// Shorter times detect failures sooner but cause more false positives. In a test of 600 s with ten members that paused
+/// for 2 s at a time, half of these values produced 48 false deaths, and these values produced none.
 /// </remarks>
 internal static class GossipTimes
 {
-    /// <summary>How often the state machine expects a tick …</summary>
+    /// <summary>
+    /// The interval between ticks of the gossip state machine while it has work in progress, in milliseconds.
+    /// </summary>
     public const long Tick = 100;
 
-    /// <summary>… and at least, if nothing is under way. An idle node wakes three times a second.</summary>
+    /// <summary>
+    /// The maximum interval between ticks while the gossip state machine is idle, in milliseconds. An idle node wakes
+    /// about three times per second.
+    /// </summary>
     public const long IdleTick = 500;
 
-    /// <summary>Each member probes one other this often, so a dead one is probed once in this time on
-    /// average.</summary>
+    /// <summary>
+    /// The interval at which each member probes one other member, in milliseconds. On average, a failed member is
+    /// therefore probed once per interval.
+    /// </summary>
     public const long ProbeInterval = 1_000;
 
-    /// <summary>How long a ping may take before others are asked to ping too.</summary>
+    /// <summary>
+    /// How long to wait for the reply to a direct ping before asking other members to ping the target, in milliseconds.
+    /// </summary>
     public const long ProbeTimeout = 500;
 
-    /// <summary>Members that are asked to ping one that does not answer.</summary>
+    /// <summary>
+    /// The number of other members that are asked to ping a target that did not reply to a direct ping.
+    /// </summary>
     public const int IndirectProbes = 3;
 
-    /// <summary>A suspect has at least this × max(1, log10 n) × <see cref="ProbeInterval"/> to refute.</summary>
+    /// <summary>
+    /// Scales the minimum suspicion timeout, which is this value × max(1, log10 n) × <see cref="ProbeInterval"/> in a
+    /// cluster of n members.
+    /// </summary>
     public const int SuspicionMultiplier = 4;
 
-    /// <summary>A suspect with one accuser has this many times longer.</summary>
+    /// <summary>
+    /// The factor by which the suspicion timeout exceeds its minimum while only one member suspects the target.
+    /// </summary>
     public const int SuspicionStretch = 6;
 
-    /// <summary>Timeouts of a member that has trouble itself grow up to this many times.</summary>
+    /// <summary>
+    /// The maximum factor by which a node lengthens its probe timeouts when it appears to be unhealthy itself.
+    /// </summary>
     public const int WorstHealth = 8;
 
-    /// <summary>How often rumors are passed on; probes carry them too.</summary>
+    /// <summary>
+    /// The interval at which pending rumors are sent to random members, in milliseconds. Probes carry rumors as well.
+    /// </summary>
     public const long GossipInterval = 200;
 
-    /// <summary>Members that get them each time.</summary>
+    /// <summary>The number of random members that receive the pending rumors in each gossip round.</summary>
     public const int GossipFanout = 3;
 
-    /// <summary>A rumor is sent this × ⌈log10(n + 1)⌉ times by each member.</summary>
+    /// <summary>
+    /// Scales how many times each member sends a rumor, which is this value × ⌈log10(n + 1)⌉ in a cluster of n members.
+    /// </summary>
     public const int RetransmitMultiplier = 4;
 
-    /// <summary>How long a node that starts waits for another member, before it goes on alone …</summary>
+    /// <summary>
+    /// How long a starting node waits for another member to reply before it continues alone, in milliseconds.
+    /// </summary>
     public const long Join = 5_000;
 
-    /// <summary>… and how often it asks its seeds until then.</summary>
+    /// <summary>
+    /// The interval at which a starting node contacts its seeds until it has joined, in milliseconds.
+    /// </summary>
     public const long JoinContact = 500;
 
-    /// <summary>How long it waits if its only seed leads to itself: that may be a name of all members.</summary>
+    /// <summary>
+    /// How long a starting node waits for other members after its only seed turned out to be itself, in milliseconds.
+    /// The seed may be a DNS name that also resolves to other members.
+    /// </summary>
     public const long OwnSeed = 1_000;
 
-    /// <summary>Seeds and dead members are contacted for ever: after this time at first, then after twice as long
-    /// …</summary>
+    /// <summary>
+    /// The initial interval between attempts to contact unreachable seeds and dead members, in milliseconds. It doubles
+    /// after each attempt, up to <see cref="ContactInterval"/>.
+    /// </summary>
     public const long FirstContact = 1_000;
 
-    /// <summary>… and this often in the end. A split heals within this time and a few seconds.</summary>
+    /// <summary>
+    /// The maximum interval between attempts to contact unreachable seeds and dead members, in milliseconds. Once the
+    /// network is restored, a partition heals within this time plus a few seconds.
+    /// </summary>
     public const long ContactInterval = 8_000;
 
-    /// <summary>Seeds and dead members that are contacted each time.</summary>
+    /// <summary>The maximum number of seeds and dead members that are contacted in each reconnection attempt.</summary>
     public const int Contacts = 5;
 
-    /// <summary>Tables are compared with each ping, and exchanged if they still differ this long after a change
-    /// …</summary>
+    /// <summary>
+    /// How long after the last membership change two members' tables may differ before they are exchanged in full, in
+    /// milliseconds. Every ping compares the tables' checksums.
+    /// </summary>
     public const long Settled = 3_000;
 
-    /// <summary>… at most this often × log2(n).</summary>
+    /// <summary>
+    /// The minimum interval between a node's requests for a full member table, in milliseconds. It is multiplied by
+    /// log2(n + 1) in a cluster of n members.
+    /// </summary>
     public const long ExchangeInterval = 2_000;
 
-    /// <summary>How long members that died or left are remembered.</summary>
+    /// <summary>
+    /// How long dead and departed members are retained in the member table, in milliseconds (one day).
+    /// </summary>
     public const long Remembered = 24 * 60 * 60 * 1_000;
 }

@@ -2,15 +2,16 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>Carries the messages of a <see cref="GossipMembership"/> to other nodes.</summary>
+/// <summary>Sends the messages of a <see cref="GossipMembership"/> to other nodes.</summary>
 internal interface IGossipTransport
 {
-    /// <summary>Sends a message.</summary>
-    /// <param name="to">The receiver; a name without an address of its own may stand for several, which all get
-    /// it.</param>
-    /// <param name="message">Its bytes.</param>
-    /// <param name="afresh">Whether to use a new connection.</param>
-    /// <param name="cancellationToken">Ends the attempt.</param>
-    /// <exception cref="Exception">It was not sent.</exception>
+    /// <summary>Sends one gossip message, without waiting for a reply.</summary>
+    /// <param name="to">
+    /// The receiver. If its host name resolves to several addresses, the message may be sent to all of them.
+    /// </param>
+    /// <param name="message">The encoded message.</param>
+    /// <param name="afresh">True to open a new connection instead of reusing an existing one.</param>
+    /// <param name="cancellationToken">A token that cancels the send.</param>
+    /// <exception cref="Exception">The message could not be sent.</exception>
     Task SendAsync(GossipPeer to, ReadOnlyMemory<byte> message, bool afresh, CancellationToken cancellationToken);
 }

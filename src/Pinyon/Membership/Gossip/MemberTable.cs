@@ -5,37 +5,46 @@ using Pinyon.Routing;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>What this node believes of each member, itself included: of all rumors, those that beat the others.
+/// <summary>
+/// Stores this node's knowledge of every member, including itself. For each member name, it holds the
+/// <see cref="Rumor"/> with the highest precedence received so far.
 /// </summary>
 internal sealed class MemberTable
 {
-    /// <summary>Members beyond this number are not heard of: others could fill the memory with them.</summary>
+    /// <summary>
+    /// The maximum number of members in the table. Rumors about further members are ignored, so that other nodes cannot
+    /// exhaust this node's memory.
+    /// </summary>
     public const int MaxMembers = 10_000;
 
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
     private readonly List<Entry> _living = [];
     private readonly HashSet<Entry> _suspects = [];
 
-    /// <summary>Members that are alive or suspect.</summary>
+    /// <summary>The number of members that are alive or suspect.</summary>
     public int Living => _living.Count;
 
     public bool HasSuspects => _suspects.Count > 0;
 
-    /// <summary>The living members and their incarnations as one number, for comparison with other tables.</summary>
+    /// <summary>
+    /// A checksum of the names and incarnations of the live members, by which two nodes compare their tables.
+    /// </summary>
     public ulong Fingerprint { get; private set; }
 
-    /// <summary>Grows with each change.</summary>
+    /// <summary>A counter that increases with every change to the table.</summary>
     public long Changes { get; private set; }
 
-    /// <summary>When the set of the living changed last.</summary>
+    /// <summary>The time at which the checksum of the live members last changed, in milliseconds.</summary>
     public long ChangedAt { get; private set; }
 
-    /// <summary>Members that counted as dead here and were not.</summary>
+    /// <summary>
+    /// The number of times that a member marked as dead turned out to be alive without having restarted.
+    /// </summary>
     public long FalseDeaths { get; private set; }
 
     public IEnumerable<Rumor> All => _entries.Values.Select(entry => entry.Rumor);
 
-    /// <summary>The members that count as dead, the latest death first.</summary>
+    /// <summary>The members that are marked as dead, most recent death first.</summary>
     public IEnumerable<Member> Dead =>
         Gone.Where(entry => entry.Rumor.State is MemberState.Dead).Select(entry => entry.Rumor.Member);
 
@@ -44,8 +53,11 @@ internal sealed class MemberTable
 
     public Rumor? Find(string name) => _entries.GetValueOrDefault(name)?.Rumor;
 
-    /// <summary>Keeps a rumor if it beats what is known.</summary>
-    /// <returns>Whether it was news, which others should hear.</returns>
+    /// <summary>
+    /// Stores a rumor if it supersedes the known state of its member, or counts it as a confirmation if it repeats a
+    /// suspicion.
+    /// </summary>
+    /// <returns>True if the rumor contained new information and should be spread to other members.</returns>
     public bool Learn(Rumor news, long now)
     {
         if (!_entries.TryGetValue(news.Name, out Entry? entry))
@@ -73,16 +85,25 @@ internal sealed class MemberTable
         return true;
     }
 
-    /// <summary>Whether a member has had time to refute what others say of it, or is not among the living.</summary>
-    public bool MayBeDead(string name, long now) => !_entries.TryGetValue(name, out Entry? entry) || entry.Place < 0
-        || (entry.Rumor.State is MemberState.Suspect && now - entry.Since >= GossipTimes.ProbeInterval);
+    /// <summary>
+    /// Returns true if a report of the member's death is plausible: the member is unknown or not live, or has been
+    /// suspect for at least one probe interval and so has had time to refute.
+    /// </summary>
+    public bool MayBeDead(string name, long now)
+    {
+        if (!_entries.TryGetValue(name, out Entry? entry) || entry.Place < 0) return true;
+        return entry.Rumor.State is MemberState.Suspect && now - entry.Since >= GossipTimes.ProbeInterval;
+    }
 
-    /// <summary>Suspects that did not refute in time.</summary>
+    /// <summary>Returns the suspect members whose suspicion timeout has expired without a refutation.</summary>
     public IReadOnlyList<Rumor> FindOverdue(long now) => _suspects.Count == 0
         ? []
         : [.. _suspects.Where(entry => entry.Suspicion!.IsOver(now)).Select(entry => entry.Rumor)];
 
-    /// <summary>Forgets members that died or left long ago, or that would leave no room for new ones.</summary>
+    /// <summary>
+    /// Removes the members that died or left more than a day ago. Also removes the oldest such members if they occupy
+    /// more than half of the table's capacity.
+    /// </summary>
     public void Forget(long now)
     {
         foreach ((int newer, Entry entry) in Gone.Index())
@@ -92,16 +113,17 @@ internal sealed class MemberTable
         }
     }
 
-    /// <summary>Living members at random, different ones.</summary>
-    /// <param name="count">As many, or fewer if there are not that many.</param>
-    /// <param name="random">Chance.</param>
-    /// <param name="except">Names that are left out.</param>
+    /// <summary>Returns distinct live members, chosen at random.</summary>
+    /// <param name="count">The maximum number of members to return.</param>
+    /// <param name="random">The random number generator.</param>
+    /// <param name="except">The names of members that must not be chosen.</param>
     public List<Member> Pick(int count, Random random, params ReadOnlySpan<string> except)
     {
         List<Member> picked = [];
         for (int i = 0; i < _living.Count && picked.Count < count; i++)
         {
-            Swap(i, random.Next(i, _living.Count));   // a shuffle, as far as it is needed
+            // A partial Fisher-Yates shuffle, which stops when enough members have been chosen.
+            Swap(i, random.Next(i, _living.Count));
             Member member = _living[i].Rumor.Member;
             if (!except.Contains(member.Name)) picked.Add(member);
         }
@@ -121,7 +143,8 @@ internal sealed class MemberTable
     {
         entry.Place = _living.Count;
         _living.Add(entry);
-        Fingerprint ^= entry.Hash = HashOf(entry.Rumor);
+        entry.Hash = HashOf(entry.Rumor);
+        Fingerprint ^= entry.Hash;
         if (entry.Rumor.State is not MemberState.Suspect) return;
         entry.Suspicion = new Suspicion(entry.Rumor.Accuser, Living, now);
         _suspects.Add(entry);
@@ -149,15 +172,15 @@ internal sealed class MemberTable
     {
         public Rumor Rumor { get; set; } = rumor;
 
-        /// <summary>When the rumor was heard.</summary>
+        /// <summary>The time at which the entry's current rumor was stored, in milliseconds.</summary>
         public long Since { get; set; }
 
         public Suspicion? Suspicion { get; set; }
 
-        /// <summary>Its part of the fingerprint.</summary>
+        /// <summary>The hash of the member's name and incarnation, which is XORed into the table's checksum.</summary>
         public ulong Hash { get; set; }
 
-        /// <summary>Its place among the living; -1 = it is not one of them.</summary>
+        /// <summary>The entry's index in the list of live members, or -1 if the member is dead or has left.</summary>
         public int Place { get; set; } = -1;
     }
 }

@@ -2,8 +2,10 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>A message to send.</summary>
+/// <summary>A gossip message that is ready to be sent, with its receiver.</summary>
 /// <param name="To">The receiver.</param>
-/// <param name="Message">What it gets.</param>
-/// <param name="Afresh">Whether to send it over a new connection: the old one may be broken without a sign.</param>
+/// <param name="Message">The message to send.</param>
+/// <param name="Afresh">
+/// True to send over a new connection, because the existing one may have broken without an error.
+/// </param>
 internal readonly record struct Outgoing(GossipPeer To, GossipMessage Message, bool Afresh = false);

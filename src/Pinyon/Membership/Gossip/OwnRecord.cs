@@ -2,19 +2,24 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>What this node says of itself, and its right to its name.</summary>
-/// <param name="self">This node as it begins.</param>
-/// <param name="table">Gets the record when others may hear of it.</param>
-/// <param name="rumors">Spreads it.</param>
-/// <param name="outbox">Takes pings of another node with the same name.</param>
+/// <summary>
+/// Maintains this node's own entry in the gossip protocol: announces the node, refutes rumors that it has failed, and
+/// detects name conflicts.
+/// </summary>
+/// <param name="self">The initial state of this node.</param>
+/// <param name="table">The member table, to which this node's entry is added once the node is announced.</param>
+/// <param name="rumors">The queue through which changes to this node's entry are spread.</param>
+/// <param name="outbox">Receives the pings to another node that appears to have the same name.</param>
 internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors, Outbox outbox)
 {
-    // A rumor about this node's name is about
+    // A rumor that carries this node's name can be about three different processes:
     //
-    //   this process             if it is not alive, refuted with a higher incarnation
-    //   a former one             dead, left, or at this very address: beaten by a higher incarnation
-    //   another node             pinged. No answer: as a former one. An answer: the younger of the two stops, which is
-    //                            this one as long as no other member has heard of it
+    // 1. This process. If the rumor says that it is not alive, this node refutes it with a higher incarnation.
+    // 2. An earlier process of this node: one that is dead, has left, or had this same address. This node supersedes
+    //    the rumor with a higher incarnation.
+    // 3. Another node with the same name. This node pings it. If there is no reply, it is treated as an earlier
+    //    process. If it replies, the younger of the two nodes stops. A node that has not announced itself yet always
+    //    counts as the younger one.
 
     private const int Pings = 3;
 
@@ -24,16 +29,23 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
 
     public Rumor Rumor { get; private set; } = self;
 
-    /// <summary>Whether other members may hear of this node.</summary>
+    /// <summary>
+    /// Whether this node's entry has been added to the member table and is being spread to other members.
+    /// </summary>
     public bool IsIntroduced { get; private set; }
 
-    /// <summary>Another node that has this name and answers: this one must stop.</summary>
+    /// <summary>
+    /// Another running node that has the same name as this node, or null if there is none. If set, this node must stop.
+    /// </summary>
     public Member? Rival { get; private set; }
 
-    /// <summary>How often this node had to say that it lives.</summary>
+    /// <summary>The number of times that this node refuted a rumor that it was suspect or dead.</summary>
     public long Refutes { get; private set; }
 
-    /// <summary>Lets others hear of this node, unless its name may belong to another one.</summary>
+    /// <summary>
+    /// Starts announcing this node to other members, unless it has left or a possible name conflict is still being
+    /// checked.
+    /// </summary>
     public void Introduce(long now)
     {
         if (IsIntroduced || _other is not null || Rumor.State is MemberState.Left) return;
@@ -41,18 +53,21 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
         Change(Rumor, now);
     }
 
-    /// <summary>Says that this node goes, if others have heard of it.</summary>
+    /// <summary>Marks this node as left, and spreads that if the node has been announced.</summary>
     public void Leave(long now) => Change(Rumor.As(MemberState.Left), now);
 
-    /// <summary>Takes a rumor about this node's name.</summary>
-    /// <returns>Whether it said that this process does not live.</returns>
+    /// <summary>
+    /// Processes a rumor that carries this node's name, by refuting it or by starting a check for a name conflict.
+    /// </summary>
+    /// <returns>True if the rumor claimed that this very process is not alive, and was refuted.</returns>
     public bool Hear(Rumor rumor, long now)
     {
         if (Rumor.State is MemberState.Left) return false;
         bool isThis = rumor.Member.Instance == Rumor.Member.Instance;
         if (!isThis && rumor.Member.IsLiving && rumor.Member.Address != Rumor.Member.Address)
         {
-            // An older one hears of this node, and stops by itself.
+            // Check for a name conflict unless this node is announced and its entry supersedes the rumor. In that case
+            // the other node receives this node's entry, and stops by itself.
             if (!IsIntroduced || rumor.Beats(Rumor)) _other ??= rumor;
             return false;
         }
@@ -63,7 +78,10 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
         return isThis;
     }
 
-    /// <summary>Pings the other node of this name, if there is one.</summary>
+    /// <summary>
+    /// Pings the other node that appears to have this node's name, if any. After three unanswered pings, this node
+    /// claims the name.
+    /// </summary>
     public void Tick(long now)
     {
         if (_other is not { } other || now < _nextPing) return;
@@ -81,7 +99,10 @@ internal sealed class OwnRecord(Rumor self, MemberTable table, RumorQueue rumors
         Introduce(now);
     }
 
-    /// <summary>Takes the answer of a member.</summary>
+    /// <summary>
+    /// Processes a ping acknowledgement. If it comes from the other node with this node's name, the name conflict is
+    /// confirmed.
+    /// </summary>
     public void TakeAck(GossipPeer from)
     {
         if (_other is { } other && from.Name == Rumor.Name && from.Instance == other.Member.Instance)

@@ -2,51 +2,70 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>Pings one member after the other, directly and through others, and pings for others.</summary>
+/// <summary>
+/// The SWIM failure detector. It pings one member at a time, first directly and then through other members, and relays
+/// pings on behalf of other members.
+/// </summary>
 /// <param name="self">This node's name.</param>
-/// <param name="table">The members.</param>
-/// <param name="outbox">Takes what is to be sent.</param>
-/// <param name="random">Chance.</param>
+/// <param name="table">The member table from which targets are chosen.</param>
+/// <param name="outbox">Collects the messages to send.</param>
+/// <param name="random">The random number generator for the probe order and the choice of relays.</param>
 internal sealed class Prober(string self, MemberTable table, Outbox outbox, Random random)
 {
-    // 0 ms                  500 ms                                     1 s
-    // ping ──► target       ping over a new connection ──► target      no ack: the target is suspect
-    //                       ping request ──► 3 others ──► target
-    //                       ack, or nack after 400 ms ◄──
+    // The timeline of one probe:
     //
-    // All three times grow with this node's own trouble: a nack that does not come says that the trouble is here.
+    //   0 ms                  500 ms                                     1 s
+    //   ping ──► target       ping over a new connection ──► target      no ack: the target is suspect
+    //                         ping request ──► 3 others ──► target
+    //                         ack, or nack after 400 ms ◄──
+    //
+    // This node's timeouts are multiplied by its local health score. A relay that sends neither an ack nor a nack
+    // suggests that the problem is on this node, and worsens the score.
 
-    /// <summary>Pings for others that wait at once; more are not sent.</summary>
+    /// <summary>
+    /// The maximum number of pending pings that this node relays for other members. Further ping requests are ignored.
+    /// </summary>
     public const int MaxRelays = 1_000;
 
     private const long NackAfter = GossipTimes.ProbeTimeout * 4 / 5;
 
     private readonly Dictionary<uint, Relay> _relays = [];
 
-    /// <summary>Those that were not pinged yet in this round.</summary>
+    /// <summary>The names of the members that have not been probed yet in the current round.</summary>
     private readonly List<string> _round = [];
     private long _next = random.NextInt64(GossipTimes.ProbeInterval);
     private uint _sequence;
     private Probe? _probe;
 
-    /// <summary>1 = this node is well; up to 8 times longer timeouts if it has trouble itself.</summary>
+    /// <summary>
+    /// Lifeguard's local health multiplier for the probe timeouts, from 1 (healthy) to 8. It rises when this node
+    /// itself appears to be slow or cut off.
+    /// </summary>
     public int Health { get; private set; } = 1;
 
-    /// <summary>When the next ping is due, in the past if there is no member to ping; null = one is under way, here or
-    /// for another member.</summary>
+    /// <summary>
+    /// The time at which the next probe is due, in milliseconds, or null while a probe or a relayed ping is pending.
+    /// The time is in the past if there is no member to probe.
+    /// </summary>
     public long? Next => _probe is null && _relays.Count == 0 ? _next : null;
 
-    /// <summary>A sign of trouble at this node, or, if negative, that it is over.</summary>
+    /// <summary>
+    /// Adds <paramref name="by"/> to the local health multiplier, within the range 1 to 8. A positive value records a
+    /// sign that this node is unhealthy, and a negative value records a success.
+    /// </summary>
     public void Worsen(int by) => Health = Math.Clamp(Health + by, 1, GossipTimes.WorstHealth);
 
-    /// <summary>Takes a new member into the round, once however often it dies and returns.</summary>
+    /// <summary>
+    /// Inserts a new or returning member at a random position in the current probe round, unless it is already
+    /// included.
+    /// </summary>
     public void Include(string name)
     {
         if (!_round.Contains(name)) _round.Insert(random.Next(_round.Count + 1), name);
     }
 
-    /// <summary>Does what is due.</summary>
-    /// <returns>The member that did not answer; null = none.</returns>
+    /// <summary>Handles expired probe and relay timeouts, and starts the next probe if one is due.</summary>
+    /// <returns>A rumor that marks the target as suspect if a probe has just failed, or null otherwise.</returns>
     public Rumor? Tick(long now)
     {
         foreach ((uint sequence, Relay relay) in _relays)
@@ -63,7 +82,7 @@ internal sealed class Prober(string self, MemberTable table, Outbox outbox, Rand
         return silent;
     }
 
-    /// <summary>Pings a member for another one.</summary>
+    /// <summary>Pings the subject of a ping request on behalf of the requesting member (an indirect probe).</summary>
     public void PingFor(GossipMessage request, long now)
     {
         if (table.Find(request.Subject)?.Member is not { } target || _relays.Count >= MaxRelays) return;
@@ -90,7 +109,10 @@ internal sealed class Prober(string self, MemberTable table, Outbox outbox, Rand
         if (_probe is { } probe && probe.Sequence == nack.Sequence) probe.Nacks++;
     }
 
-    /// <summary>A message could not be sent: if it was the ping, others are asked at once.</summary>
+    /// <summary>
+    /// Handles a failure to send a message. If the receiver is the current probe's target, starts the indirect probes
+    /// without waiting for the timeout.
+    /// </summary>
     public void TakeFailure(GossipPeer to)
     {
         if (_probe is { Asked: null } probe && probe.Target.Name == to.Name) AskOthers(probe);
@@ -139,7 +161,10 @@ internal sealed class Prober(string self, MemberTable table, Outbox outbox, Rand
 
         public long Since => since;
 
-        /// <summary>Members that were asked to ping too; null = not yet.</summary>
+        /// <summary>
+        /// The number of members that were asked to probe the target indirectly, or null if the indirect probes have
+        /// not started.
+        /// </summary>
         public int? Asked { get; set; }
 
         public int Nacks { get; set; }

@@ -2,11 +2,15 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>Rumors that are still passed on, those first that were sent least.</summary>
-/// <param name="table">Says which of them are still what this node believes.</param>
+/// <summary>
+/// Queues the rumors that this node is still spreading. The rumors that have been sent least often are sent first.
+/// </summary>
+/// <param name="table">The member table, which is used to skip rumors that have been superseded.</param>
 internal sealed class RumorQueue(MemberTable table)
 {
-    /// <summary>Rumors by how often they were sent.</summary>
+    /// <summary>
+    /// One queue for each transmission count: the queue at index i holds the rumors that have been sent i times.
+    /// </summary>
     private readonly List<Queue<Rumor>> _sent = [new()];
     private readonly List<(Rumor Rumor, int Sent)> _taken = [];
     private long _added;
@@ -19,7 +23,10 @@ internal sealed class RumorQueue(MemberTable table)
         _sent[0].Enqueue(rumor);
     }
 
-    /// <summary>Takes rumors for one message, as long as they fit into a number of bytes.</summary>
+    /// <summary>
+    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="bytes"/> is used up,
+    /// and counts their transmission. Discards rumors that are superseded or have reached the retransmission limit.
+    /// </summary>
     public void Take(List<Rumor> rumors, int bytes)
     {
         int limit = GossipTimes.RetransmitMultiplier * (int)Math.Ceiling(Math.Log10(table.Living + 1));
@@ -45,7 +52,8 @@ internal sealed class RumorQueue(MemberTable table)
 
     private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.Repeats(rumor) == true;
 
-    // Take never reaches outdated rumors while new ones fill every message.
+    // Removes superseded rumors from all queues. Without this, they would accumulate while new rumors fill every
+    // message.
     private void DropOutdated()
     {
         for (int sent = 0; sent < _sent.Count; sent++) _sent[sent] = new(_sent[sent].Where(IsCurrent));

@@ -1,10 +1,12 @@
 namespace Pinyon.Membership.Gossip;
 
-/// <summary>How long a suspect has to refute before it counts as dead: the more members accuse it, the shorter.
+/// <summary>
+/// Tracks how long a suspect member has left to refute the suspicion before it is declared dead. The timeout shrinks as
+/// more members confirm the suspicion.
 /// </summary>
 /// <remarks>
-/// A member that has trouble itself accuses others, but is alone with it. So one accuser has to wait six times as long
-/// as three that agree (Lifeguard, "Suspicion").
+/// An unhealthy node suspects healthy members, but no other member confirms that. The timeout with one accuser is
+/// therefore six times as long as with three (Lifeguard, "Suspicion").
 /// </remarks>
 internal sealed class Suspicion
 {
@@ -13,20 +15,24 @@ internal sealed class Suspicion
     private readonly long _since;
     private readonly double _shortest;
 
-    /// <param name="accuser">The first member that could not reach the suspect.</param>
-    /// <param name="members">Members that are alive, this one and the suspect included.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>Starts the suspicion timeout for a member.</summary>
+    /// <param name="accuser">The name of the first member that could not reach the suspect.</param>
+    /// <param name="members">The number of live members, including this node and the suspect.</param>
+    /// <param name="now">The current time, in milliseconds.</param>
     public Suspicion(string accuser, int members, long now)
     {
         _accusers = new HashSet<string>(StringComparer.Ordinal) { accuser };
         _since = now;
         _expected = GossipTimes.SuspicionMultiplier - 2;
-        if (members - 2 < _expected) _expected = 0;   // there are not that many others
+        // The cluster is too small to provide that many confirmations, so expect none.
+        if (members - 2 < _expected) _expected = 0;
         _shortest = GossipTimes.SuspicionMultiplier * Math.Max(1, Math.Log10(members)) * GossipTimes.ProbeInterval;
     }
 
-    /// <summary>Counts another accuser.</summary>
-    /// <returns>Whether it was a new one, and others should hear of it.</returns>
+    /// <summary>Records that another member also suspects the target, which shortens the timeout.</summary>
+    /// <returns>
+    /// True if the accuser is new and was counted, so the confirmation should be spread to other members.
+    /// </returns>
     public bool Confirm(string accuser) => _accusers.Count <= _expected && _accusers.Add(accuser);
 
     public bool IsOver(long now) => now - _since >= Time();

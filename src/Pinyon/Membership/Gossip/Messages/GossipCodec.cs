@@ -3,54 +3,60 @@ using System.Text;
 
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>The bytes of a <see cref="GossipMessage"/>.</summary>
+/// <summary>Encodes and decodes the wire format of a <see cref="GossipMessage"/>.</summary>
 internal static class GossipCodec
 {
-    //   head     length, 2 | oldest | newest | cluster | kind | name | address | instance, 8 | fingerprint, 8
-    //            | sequence, 4 | subject | of newer versions …
-    //   rumors   length, 2 | state | incarnation, 8 | instance, 8 | protocol, 2 | weight | name | address | accuser
-    //            | zone | count | (door | address) … | of newer versions …
-    //            the next one, until the message ends
+    // A message is a header block followed by rumor blocks until the message ends. Field sizes are in parentheses:
     //
-    // Numbers are little endian, and one byte long if nothing else stands beside them. A text is its length in bytes,
-    // 2 bytes long, and UTF-8. A length counts what follows it. A reader skips what it does not know at the end of a
-    // block.
+    //   header   length (2) | min version (1) | max version (1) | cluster name | type (1) | sender name
+    //            | sender address | run ID (8) | table checksum (8) | sequence (4) | subject
+    //   rumor    length (2) | state (1) | incarnation (8) | run ID (8) | protocol version (2) | weight (1) | name
+    //            | address | accuser | zone | endpoint count (1) | name and address of each client endpoint
+    //
+    // Numbers are little-endian. Fields without a size are strings: a 2-byte length in bytes, followed by UTF-8. A
+    // block's length does not include the length field itself. Readers skip unknown bytes at the end of a block, so
+    // newer versions can append fields.
 
-    /// <summary>The longest message that is read. Those that are sent have little more than half of it.</summary>
+    /// <summary>
+    /// The maximum size of a received gossip message, in bytes. Messages that this node sends are at most slightly more
+    /// than half of this size.
+    /// </summary>
     public const int MaxLength = 64 << 10;
 
-    /// <summary>The version that this node writes, and the only one that it reads so far.</summary>
+    /// <summary>The gossip protocol version that this node writes, and the only version that it can read.</summary>
     private const byte Version = 1;
 
-    /// <summary>The longest name of a zone.</summary>
+    /// <summary>The maximum length of a member's zone name, in characters.</summary>
     private const int MaxZone = 255;
     private const int MaxDoors = 16;
 
-    /// <summary>The longest names and addresses of all doors of a member together.</summary>
+    /// <summary>
+    /// The maximum combined length of the names and hosts of a member's client endpoints, in characters.
+    /// </summary>
     private const int MaxDoorText = 1_000;
 
     public static byte[] Write(GossipMessage message, string cluster)
     {
         var stream = new MemoryStream(256);
         var writer = new BinaryWriter(stream);
-        WriteBlock(writer, (message, cluster), static (writer, head) =>
+        WriteBlock(writer, (Message: message, ClusterName: cluster), static (writer, head) =>
         {
             writer.Write(Version);
             writer.Write(Version);
-            WriteText(writer, head.cluster);
-            writer.Write((byte)head.message.Kind);
-            WriteText(writer, head.message.From.Name);
-            WriteText(writer, head.message.From.Address.ToString());
-            writer.Write(head.message.From.Instance);
-            writer.Write(head.message.Fingerprint);
-            writer.Write(head.message.Sequence);
-            WriteText(writer, head.message.Subject);
+            WriteText(writer, head.ClusterName);
+            writer.Write((byte)head.Message.Kind);
+            WriteText(writer, head.Message.From.Name);
+            WriteText(writer, head.Message.From.Address.ToString());
+            writer.Write(head.Message.From.Instance);
+            writer.Write(head.Message.Fingerprint);
+            writer.Write(head.Message.Sequence);
+            WriteText(writer, head.Message.Subject);
         });
         foreach (Rumor rumor in message.Rumors) writer.Write(rumor.Bytes);
         return stream.ToArray();
     }
 
-    /// <summary>The block of a rumor.</summary>
+    /// <summary>Encodes one rumor as a length-prefixed block.</summary>
     public static byte[] Write(Rumor rumor)
     {
         var stream = new MemoryStream(80);
@@ -58,23 +64,33 @@ internal static class GossipCodec
         return stream.ToArray();
     }
 
-    /// <summary>Reads a message. Whatever the bytes are, it throws nothing and takes memory in proportion.</summary>
-    /// <param name="bytes">What came.</param>
-    /// <param name="cluster">The cluster of this node.</param>
-    /// <param name="message">The message; of one from another cluster no rumors; null if it cannot be read.</param>
+    /// <summary>
+    /// Decodes a gossip message. Never throws on malformed input, and allocates memory only in proportion to the
+    /// input's size.
+    /// </summary>
+    /// <param name="bytes">The received bytes.</param>
+    /// <param name="cluster">This node's cluster name.</param>
+    /// <param name="message">
+    /// The decoded message, or null if it cannot be decoded. A message from another cluster is returned without its
+    /// rumors.
+    /// </param>
+    /// <returns>The reason why the message was rejected, or <see cref="GossipFault.None"/>.</returns>
     public static GossipFault Read(ReadOnlySpan<byte> bytes, string cluster, out GossipMessage? message)
     {
         message = null;
         if (bytes.Length > MaxLength) return GossipFault.Damaged;
         var reader = new GossipReader(bytes);
         GossipReader head = reader.TakeBlock();
-        (byte oldest, byte newest) = (head.TakeByte(), head.TakeByte());
+        byte oldest = head.TakeByte();
+        byte newest = head.TakeByte();
         if (head.IsDamaged) return GossipFault.Damaged;
         if (oldest > Version || newest < Version) return GossipFault.OtherVersion;
 
         string sendersCluster = head.TakeText();
         var kind = (GossipKind)head.TakeByte();
-        (string name, HostPort address, ulong instance) = (head.TakeText(), head.TakeAddress(), head.TakeUInt64());
+        string name = head.TakeText();
+        HostPort address = head.TakeAddress();
+        ulong instance = head.TakeUInt64();
         var read = new GossipMessage(kind)
         {
             From = new GossipPeer(address, name, instance),
@@ -100,14 +116,20 @@ internal static class GossipCodec
         return GossipFault.None;
     }
 
-    /// <summary>Why no member reads what is said of this one; null = all do. So a few cannot fill a message, or the
-    /// memory of all.</summary>
-    public static string? FaultOf(Member member) =>
-        member.Zone.Length > MaxZone ? $"its zone has more than {MaxZone} characters"
-        : member.Doors.Count > MaxDoors ? $"it has more than {MaxDoors} doors"
-        : member.Doors.Sum(door => door.Key.Length + door.Value.Host.Length) > MaxDoorText
-            ? $"the names and addresses of its doors have more than {MaxDoorText} characters"
-        : null;
+    /// <summary>
+    /// Checks a member's zone and client endpoints against the size limits, which prevent a few members from filling a
+    /// message or every node's memory.
+    /// </summary>
+    /// <returns>A description of the exceeded limit, or null if the member is valid.</returns>
+    public static string? FaultOf(Member member)
+    {
+        if (member.Zone.Length > MaxZone) return $"its zone has more than {MaxZone} characters";
+        if (member.Doors.Count > MaxDoors) return $"it has more than {MaxDoors} client endpoints";
+        int endpointsLength = member.Doors.Sum(door => door.Key.Length + door.Value.Host.Length);
+        return endpointsLength > MaxDoorText
+            ? $"the names and addresses of its client endpoints have more than {MaxDoorText} characters"
+            : null;
+    }
 
     private static void WriteBlock<T>(BinaryWriter writer, T content, Action<BinaryWriter, T> write)
     {
@@ -148,19 +170,24 @@ internal static class GossipCodec
 
     private static Rumor? ReadRumor(GossipReader reader)
     {
-        (var state, ulong incarnation, ulong instance) =
-            ((MemberState)reader.TakeByte(), reader.TakeUInt64(), reader.TakeUInt64());
-        (ushort protocol, byte weight) = (reader.TakeUInt16(), reader.TakeByte());
-        (string name, HostPort address) = (reader.TakeText(), reader.TakeAddress());
-        (string accuser, string zone) = (reader.TakeText(), reader.TakeText());
+        var state = (MemberState)reader.TakeByte();
+        ulong incarnation = reader.TakeUInt64();
+        ulong instance = reader.TakeUInt64();
+        ushort protocol = reader.TakeUInt16();
+        byte weight = reader.TakeByte();
+        string name = reader.TakeText();
+        HostPort address = reader.TakeAddress();
+        string accuser = reader.TakeText();
+        string zone = reader.TakeText();
         var doors = ImmutableSortedDictionary<string, HostPort>.Empty;
         for (int i = reader.TakeByte(); i > 0 && !reader.IsDamaged; i--)
         {
             doors = doors.SetItem(reader.TakeText(), reader.TakeAddress());
         }
 
-        if (reader.IsDamaged || !Member.IsName(name) || state > MemberState.Left || weight > Member.MaxWeight
-            || accuser.Length > Member.MaxNameLength) return null;
+        if (reader.IsDamaged || !Member.IsName(name)) return null;
+        if (state > MemberState.Left || weight > Member.MaxWeight) return null;
+        if (accuser.Length > Member.MaxNameLength) return null;
         var member = new Member(name, address.ToString(), weight)
         {
             State = state,

@@ -1,20 +1,23 @@
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>Why received bytes are no message for this node.</summary>
+/// <summary>The reason why a received gossip message was rejected in whole or in part.</summary>
 internal enum GossipFault
 {
-    /// <summary>They are one.</summary>
+    /// <summary>The message is valid.</summary>
     None,
 
-    /// <summary>They are no message at all, or damaged.</summary>
+    /// <summary>The bytes are not a well-formed gossip message.</summary>
     Damaged,
 
-    /// <summary>The sender speaks no version of the protocol that this node does.</summary>
+    /// <summary>The sender supports no gossip protocol version that this node supports.</summary>
     OtherVersion,
 
-    /// <summary>The sender belongs to another cluster.</summary>
+    /// <summary>The sender has a different cluster name.</summary>
     OtherCluster,
 
-    /// <summary>They are one, with rumors that are too new to be true: these are left out.</summary>
+    /// <summary>
+    /// The message contains rumors whose incarnation numbers are more than a day ahead of this node's clock. Those
+    /// rumors are ignored, and the rest of the message is processed.
+    /// </summary>
     TooFarAhead,
 }

@@ -1,29 +1,36 @@
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>What a message is for. Every kind carries rumors.</summary>
+/// <summary>The type of a gossip message. Messages of every type can carry rumors.</summary>
 internal enum GossipKind : byte
 {
-    /// <summary>Nothing but its rumors.</summary>
+    /// <summary>A message that only spreads rumors and needs no reply.</summary>
     Rumors = 1,
 
-    /// <summary>Asks for an <see cref="Ack"/>.</summary>
+    /// <summary>A liveness probe, to which the receiver replies with an <see cref="Ack"/>.</summary>
     Ping = 2,
 
-    /// <summary>The subject has answered a ping.</summary>
+    /// <summary>Confirms that the member named in <see cref="GossipMessage.Subject"/> replied to a ping.</summary>
     Ack = 3,
 
-    /// <summary>Asks the receiver to ping the subject.</summary>
+    /// <summary>
+    /// Asks the receiver to ping the member named in <see cref="GossipMessage.Subject"/> on the sender's behalf.
+    /// </summary>
     PingRequest = 4,
 
-    /// <summary>The subject did not answer the receiver of a <see cref="PingRequest"/>, which lives itself.</summary>
+    /// <summary>
+    /// The reply to a <see cref="PingRequest"/> whose target did not respond. It shows that the relaying member itself
+    /// is reachable.
+    /// </summary>
     Nack = 5,
 
-    /// <summary>Asks for the receiver's table, unless it has the same fingerprint.</summary>
+    /// <summary>Requests the receiver's member table, unless the checksums of both tables are equal.</summary>
     Pull = 6,
 
-    /// <summary>The sender's table, or a part of it.</summary>
+    /// <summary>Carries the sender's member table, or one chunk of it.</summary>
     Push = 7,
 
-    /// <summary>The last part of the sender's table; asks for the receiver's.</summary>
+    /// <summary>
+    /// Carries the last chunk of the sender's member table, and requests the receiver's table in return.
+    /// </summary>
     PushPull = 8,
 }

@@ -1,18 +1,22 @@
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>A message between members; <see cref="GossipCodec"/> has its bytes.</summary>
+/// <summary>A message of the gossip protocol. <see cref="GossipCodec"/> defines its wire format.</summary>
 internal sealed record GossipMessage(GossipKind Kind)
 {
-    /// <summary>The sender.</summary>
+    /// <summary>The node that sent the message.</summary>
     public GossipPeer From { get; init; }
 
-    /// <summary>Which members the sender believes to be alive, as a number; 0 = it does not know any yet.</summary>
+    /// <summary>
+    /// The checksum of the live members in the sender's member table, or 0 if the sender knows none yet.
+    /// </summary>
     public ulong Fingerprint { get; init; }
 
-    /// <summary>Matches an answer to its ping; chosen by the one that asks.</summary>
+    /// <summary>
+    /// The sequence number that matches an ack or nack to its ping. The sender of the ping chooses it.
+    /// </summary>
     public uint Sequence { get; init; }
 
-    /// <summary>The name of the member that was pinged, or is to be.</summary>
+    /// <summary>The name of the member that is the target of the probe, in a ping request, ack or nack.</summary>
     public string Subject { get; init; } = "";
 
     public IReadOnlyList<Rumor> Rumors { get; init; } = [];

@@ -4,13 +4,15 @@ using System.Text.Unicode;
 
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>Takes values from the begin of received bytes. Once something is missing, all that follows is empty.
+/// <summary>
+/// Reads the fields of a gossip message in sequence, without throwing. If the input is truncated, it sets
+/// <see cref="IsDamaged"/>, and all further reads return default values.
 /// </summary>
 internal ref struct GossipReader(ReadOnlySpan<byte> bytes)
 {
     private ReadOnlySpan<byte> _rest = bytes;
 
-    /// <summary>Whether something was missing or no value of its kind.</summary>
+    /// <summary>Whether any field read so far was truncated or invalid.</summary>
     public bool IsDamaged { get; private set; }
 
     public readonly bool IsAtEnd => _rest.IsEmpty;
@@ -26,7 +28,10 @@ internal ref struct GossipReader(ReadOnlySpan<byte> bytes)
     public ulong TakeUInt64() =>
         Take(sizeof(ulong)) is { IsEmpty: false } value ? BinaryPrimitives.ReadUInt64LittleEndian(value) : default;
 
-    /// <summary>Takes UTF-8. Anything else is damage: it would be three times as long when it is passed on.</summary>
+    /// <summary>
+    /// Reads a length-prefixed UTF-8 string. Invalid UTF-8 marks the message as malformed, because the replacement
+    /// characters could triple the string's size when it is forwarded.
+    /// </summary>
     public string TakeText()
     {
         ReadOnlySpan<byte> text = Take(TakeUInt16());
@@ -40,7 +45,7 @@ internal ref struct GossipReader(ReadOnlySpan<byte> bytes)
         return address;
     }
 
-    /// <summary>Takes a part with a length of its own.</summary>
+    /// <summary>Reads a length-prefixed block, and returns a reader for the block's contents.</summary>
     public GossipReader TakeBlock()
     {
         ReadOnlySpan<byte> block = Take(TakeUInt16());

@@ -1,12 +1,12 @@
 namespace Pinyon.Membership.Gossip.Messages;
 
-/// <summary>What members tell each other about one of them.</summary>
-/// <param name="member">The member, and the state that it is said to be in.</param>
+/// <summary>A claim about the state of one member (alive, suspect, dead or left) that is spread by gossip.</summary>
+/// <param name="member">The member, with the state that the rumor claims for it.</param>
 /// <param name="incarnation">
-/// How new it is. Only the member itself raises it, to refute what others say; a process begins with the milliseconds
-/// of its wall clock, so that it beats its former self.
+/// The member's incarnation number, which orders the rumors about it. Only the member itself increases it, to refute a
+/// rumor. A process starts with its wall clock in milliseconds, so that it supersedes its earlier processes.
 /// </param>
-/// <param name="accuser">Of a suspect: the member that could not reach it.</param>
+/// <param name="accuser">For a suspect member, the name of the member that could not reach it. Empty otherwise.</param>
 internal sealed class Rumor(Member member, ulong incarnation, string accuser = "")
 {
     private byte[]? _bytes;
@@ -17,21 +17,25 @@ internal sealed class Rumor(Member member, ulong incarnation, string accuser = "
 
     public string Accuser => accuser;
 
-    /// <summary>Its part of a message. It is sent many times, and written once.</summary>
+    /// <summary>The rumor in wire format. It is encoded once and cached, because a rumor is sent many times.</summary>
     public byte[] Bytes => _bytes ??= GossipCodec.Write(this);
 
     public string Name => Member.Name;
 
     public MemberState State => Member.State;
 
-    /// <summary>Whether it takes the place of another rumor about the same name. The order is total, so all members
-    /// come to the same one, in whatever order they hear them.</summary>
+    /// <summary>
+    /// Returns true if this rumor supersedes another rumor about the same member, comparing incarnation, run ID and
+    /// state in that order. The order is total, so all members converge regardless of the order in which rumors arrive.
+    /// </summary>
     public bool Beats(Rumor other) => Compare(other) > 0;
 
-    /// <summary>Whether it says the same; the accusers of a suspect may differ.</summary>
+    /// <summary>
+    /// Returns true if both rumors have the same incarnation, run ID and state. Their accusers may differ.
+    /// </summary>
     public bool Repeats(Rumor other) => Compare(other) == 0;
 
-    /// <summary>The same member in another state.</summary>
+    /// <summary>Returns a rumor about the same member and incarnation, with a different state.</summary>
     public Rumor As(MemberState state, string accuser = "") =>
         new(Member with { State = state }, Incarnation, accuser);
 
