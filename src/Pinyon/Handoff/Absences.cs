@@ -6,53 +6,65 @@ using Pinyon.Versions;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Keeps a member that was off the list for longer than a tombstone lives from bringing back what was removed
-/// during that time (R7, R8).</summary>
-/// <param name="views">The cluster.</param>
-/// <param name="sources">The groups.</param>
-/// <param name="tombstoneLife">In milliseconds.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Prevents data resurrection: stops a member that returns after a long outage from reintroducing entries that were
+/// removed while it was away, and whose tombstones no longer exist.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="sources">The groups whose entries may have to be dropped.</param>
+/// <param name="tombstoneLife">The lifetime of a tombstone, in milliseconds.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class Absences(
     ViewPublisher views, IReadOnlyList<ISlotSource> sources, long tombstoneLife, NodeContext node)
     : IViewObserver
 {
-    // The member itself may not know that it was away: it was frozen, or kept its list. So the others say it, in every
-    // take and give and in the answers to them, one of which comes before any entry moves. It then drops what is older
-    // than a tombstone's life. What is younger stays, because a removal of it is still known.
+    // A returning member may not know about its own outage, because it was frozen or its member list did not change.
+    // The other members therefore report the outage in every import request, migration request and reply to those, one
+    // of which precedes any transfer of entries. The returning member then drops its entries that are older than the
+    // tombstone lifetime. Younger entries can stay, because the tombstones for their removal still exist.
     //
-    // After a split each side says so of the other one, and if both dropped, one node's absence would empty the
-    // cluster. So they say how large their side is, and only the smaller one drops:
+    // After a network partition, each side reports an outage of the other. If both sides dropped their entries, one
+    // node's outage would empty the whole cluster. So each report carries the rank of the sender's side, and only the
+    // side with the lower rank drops its entries:
     //
-    //   side = members that stayed together (15 bits) | end of their ring's fingerprint (16 bits), for a tie
+    //   partition rank = members on this side (15 bits) | low bits of its ring checksum as a tie-breaker (16 bits)
     //
-    // Many removals make tombstones go early, also during a short absence. Then a member that brings slots back warns
-    // their owner first, which drops what it has had there since before it was lost, if its side was the smaller one.
+    // When there are many removals, tombstones are dropped early, so even a short outage is unsafe. In that case a
+    // member sends a warning before it migrates slots back to the returning owner. If the owner was on the lower-ranked
+    // side, it drops the entries that it had in those slots before the outage.
 
     private const int RingBits = 16;
 
-    /// <summary>Members that are remembered; the one that has been gone longest makes room.</summary>
+    /// <summary>The maximum number of tracked outages. When it is reached, the oldest outage is discarded.</summary>
     private const int MostAbsent = 1_024;
 
-    /// <summary>For how many milliseconds after its return a member learns of its absence.</summary>
+    /// <summary>How long after a member's return its outage is still reported to it, in milliseconds.</summary>
     private const long ReturnTime = 60_000;
 
-    /// <summary>For how many milliseconds others may stand in for a member before it goes off the list.</summary>
+    /// <summary>
+    /// How long fallback nodes may serve a member's slots before it is removed from the member list, in milliseconds.
+    /// </summary>
     private const long LongestSuspicion = 30_000;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Absence> _absent = [];
     private readonly long _startedAt = node.Time.Now;
 
-    /// <summary>By group: the slots that were dropped after a warning, and when the last ones were.</summary>
+    /// <summary>
+    /// For each group, the slots whose entries were dropped after a warning, and the time of the latest drop.
+    /// </summary>
     private readonly Dictionary<string, (SlotSet Slots, long At)> _dropped =
         sources.ToDictionary(source => source.Name, _ => (SlotSet.Empty, 0L));
 
     private uint _side;
 
-    /// <summary>This node has nothing that it got before this time and that could be out of date.</summary>
+    /// <summary>
+    /// The time at which this node was last known to have no outdated entries, in milliseconds: its start, its latest
+    /// drop, or a view in which it served no slots.
+    /// </summary>
     private long _freshAt = node.Time.Now;
 
-    /// <summary>The members that are remembered.</summary>
+    /// <summary>The number of members whose outages are being tracked.</summary>
     public int Count
     {
         get
@@ -61,13 +73,19 @@ internal sealed class Absences(
         }
     }
 
-    /// <summary>This node's side, if a member was away from it for too long; else 0.</summary>
+    /// <summary>
+    /// Returns this node's partition rank if the member's outage lasted longer than the tombstone lifetime, or 0
+    /// otherwise.
+    /// </summary>
     public uint SideWithout(string member)
     {
         lock (_lock) return AbsenceLocked(member) > tombstoneLife ? _side : 0;
     }
 
-    /// <summary>Takes a member's <see cref="SideWithout"/> of this node.</summary>
+    /// <summary>
+    /// Handles a member's report that this node had a long outage. If this node was on the smaller side, drops all
+    /// entries that are older than the tombstone lifetime. A <paramref name="side"/> of 0 means no report.
+    /// </summary>
     public void Hear(string member, uint side)
     {
         if (side == 0) return;
@@ -81,11 +99,14 @@ internal sealed class Absences(
             foreach (ISlotSource source in sources) source.DropUpTo(SlotSet.All, Ago(tombstoneLife));
         }
 
-        views.Leases.Renumber();   // others may have copies of it
+        views.Leases.Renumber(); // Invalidate other members' near-cache copies of the dropped entries.
         NodeLog.WasAway(node.Logger, member);
     }
 
-    /// <summary>The offers that warn a member of forgotten removals in some slots: one for each such group.</summary>
+    /// <summary>
+    /// Returns the warnings to send to a returning member: one for each group in which tombstones in
+    /// <paramref name="slots"/> were dropped early during the member's outage.
+    /// </summary>
     public IEnumerable<SlotGive> WarningsOf(string member, SlotSet slots)
     {
         if (RecentAbsenceOf(member) is not { } absence) return [];
@@ -97,8 +118,13 @@ internal sealed class Absences(
             select new SlotGive(forgotten) { Group = source.Name, Away = away, Side = absence.LeastSide };
     }
 
-    /// <summary>Takes one of a member's <see cref="WarningsOf"/> this node.</summary>
-    /// <returns>Those of some slots that are to be dropped. Each only once: others may have brought it since.</returns>
+    /// <summary>
+    /// Decides which slots this node must clear in response to another member's warning about dropped tombstones.
+    /// </summary>
+    /// <returns>
+    /// The subset of <paramref name="slots"/> to clear. Each slot is returned only once, because other members may have
+    /// sent its entries since.
+    /// </returns>
     public SlotSet Heed(in SlotGive warning, SlotSet slots)
     {
         long now = node.Time.Now;
@@ -115,7 +141,10 @@ internal sealed class Absences(
         }
     }
 
-    /// <summary>Drops what this node has had in some slots since before the absence that a warning names.</summary>
+    /// <summary>
+    /// Drops the entries in <paramref name="slots"/> that were written before the outage that
+    /// <paramref name="warning"/> reports.
+    /// </summary>
     public void Drop(SlotGive warning, SlotSet slots) =>
         sources.First(source => source.Name == warning.Group).DropUpTo(slots, Ago(warning.Away));
 
@@ -125,7 +154,8 @@ internal sealed class Absences(
         long now = node.Time.Now;
         lock (_lock)
         {
-            if (before.Mine.IsEmpty) _freshAt = now;   // it had given everything away
+            // A node that has migrated all of its slots has no outdated entries.
+            if (before.Mine.IsEmpty) _freshAt = now;
             uint side = ((uint)after.Members.Length << RingBits) | (ushort)after.Ring;
             foreach (MemberLink link in before.Links.Where(link => after.Find(link.Member.Name) is null))
             {
@@ -142,7 +172,7 @@ internal sealed class Absences(
                     : absence with { BackAt = now };
             }
 
-            // Members return one by one, and are not of this side.
+            // While a partition heals, members return one at a time, and must not increase the rank of this side.
             bool isHealing = _absent.Values.Any(each => each.BackAt - each.GoneAt > ReturnTime);
             if (isHealing && after.Members.Length >= before.Members.Length) return;
             _side = side;
@@ -157,7 +187,9 @@ internal sealed class Absences(
     private ulong Ago(long milliseconds) =>
         HybridClock.Subtract(node.Clock.Now, TimeSpan.FromMilliseconds(milliseconds));
 
-    /// <summary>For how long a member is away, or was until a moment ago.</summary>
+    /// <summary>
+    /// Returns the duration in milliseconds of a member's current or recently ended outage, or 0 if there is none.
+    /// </summary>
     private long AbsenceLocked(string member)
     {
         if (!_absent.TryGetValue(member, out Absence? times)) return 0;
@@ -165,8 +197,9 @@ internal sealed class Absences(
         return node.Time.Now - end > ReturnTime ? 0 : end - times.GoneAt;
     }
 
-    /// <param name="GoneAt">When the member went off the list.</param>
-    /// <param name="BackAt">When it returned.</param>
-    /// <param name="LeastSide">The smallest side that this node had without it.</param>
+    /// <summary>A period during which a member was missing from this node's member list.</summary>
+    /// <param name="GoneAt">The time at which the member was removed from the list.</param>
+    /// <param name="BackAt">The time at which the member returned, or null if it is still missing.</param>
+    /// <param name="LeastSide">The lowest partition rank that this node had during the outage.</param>
     private sealed record Absence(long GoneAt, long? BackAt, uint LeastSide);
 }

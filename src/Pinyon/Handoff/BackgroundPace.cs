@@ -4,37 +4,49 @@ using Pinyon.Cluster.Slots;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Slows the handoff of a join down, so that it leaves the processors and lanes to clients.</summary>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Throttles the slot migration to a joining member, so that the migration does not take CPU time and peer connection
+/// capacity from client requests.
+/// </summary>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class BackgroundPace(NodeContext node) : IViewObserver
 {
-    // At full speed a pass fills a core at both ends, and requests wait milliseconds behind its calls. In a join one
-    // member has all of a slot and answers for it until it has moved, so there is no hurry. Only the first pass to a
-    // new member is slow, and not in these cases:
+    // An unthrottled migration saturates one core on both nodes, and client requests wait for milliseconds behind its
+    // calls. A join is not urgent, because the source has all of a slot's entries and serves the slot until it has
+    // migrated. Only the first migration to a new member is throttled, and not in these cases:
     //
-    //   this node leaves                            it loses what it has not brought in time
-    //   the receiver answers for the slots too      the two can differ until the pass is over
-    //   the receiver was cut off for long           what its side has written is hidden until then (Absences)
-    //   a member is down, or has just gone          the refill of replicas waits for this pass
-    //   members change                              the next handoff waits for this pass
-    //   a minute has passed                         spare replicas last only five (SpareReplicas)
+    //   this node is leaving                      entries that are not migrated in time are lost
+    //   the target also serves the slots          the two nodes can disagree until the migration completes
+    //   the target returns after a long outage    writes from its side stay invisible until then (Absences)
+    //   a member is down or has just left         the replica resync is waiting for this migration
+    //   the membership changes                    the next migration is waiting for this one
+    //   the migration has run for a minute        spare replicas are retained for only five (SpareReplicas)
 
-    /// <summary>A quarter of a millisecond of work.</summary>
+    /// <summary>
+    /// The maximum number of entries in one throttled call, which is about a quarter of a millisecond of work.
+    /// </summary>
     public const int EntriesPerCall = 64;
 
     private const long Minute = 60_000;
 
-    /// <summary>An entry takes as long as copying this many bytes.</summary>
+    /// <summary>
+    /// The fixed cost charged for each entry, in bytes. Processing an entry takes about as long as copying this many
+    /// bytes.
+    /// </summary>
     private const int EntryCost = 2 << 10;
 
-    /// <summary>15,000 short entries a second, or 28 MB of entries of 10 KB.</summary>
+    /// <summary>
+    /// The throttled rate, which allows about 15,000 small entries per second, or 28 MB per second of 10 KB entries.
+    /// </summary>
     private const long BytesPerSecond = 32 << 20;
 
     private readonly Pace _pace = new(BytesPerSecond, node.TimeProvider);
     private readonly Lock _lock = new();
 
-    /// <summary>Names of the members that get slots of this node by a join, until the first pass to them. In a large
-    /// cluster the ring's cap also moves slots to existing members.</summary>
+    /// <summary>
+    /// The names of the members that gain slots from this node because of a join, until the first migration to them
+    /// starts. In a large cluster, the hash ring's load cap also moves slots to existing members.
+    /// </summary>
     private readonly HashSet<string> _receivers = [];
 
     private ImmutableArray<Member> _members = [];
@@ -43,9 +55,9 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
 
     public bool Applies => node.Time.Now < Volatile.Read(ref _slowUntil) && !node.IsLeaving;
 
-    /// <summary>Decides whether the next pass is slow.</summary>
-    /// <param name="moves">What it brings.</param>
-    /// <param name="planned">The view by which it was planned.</param>
+    /// <summary>Decides whether the migration that is about to start is throttled.</summary>
+    /// <param name="moves">The slots to migrate and their targets.</param>
+    /// <param name="planned">The cluster view from which the migration was planned.</param>
     public void Begin(SlotMoves moves, ClusterView planned)
     {
         string[] names = [.. moves.All.Select(move => move.To.Member.Name)];
@@ -59,23 +71,25 @@ internal sealed class BackgroundPace(NodeContext node) : IViewObserver
         }
     }
 
-    /// <summary>A member is not new: it returns after a split.</summary>
+    /// <summary>
+    /// Exempts a member from throttling, because it is returning after a network partition rather than joining.
+    /// </summary>
     public void NoteReturn(MemberLink link)
     {
         lock (_lock) _receivers.Remove(link.Member.Name);
     }
 
-    /// <summary>Lets the rest of the pass move at full speed.</summary>
+    /// <summary>Lifts the throttle for the rest of the current migration.</summary>
     public void End()
     {
         lock (_lock) Volatile.Write(ref _slowUntil, 0);
     }
 
-    /// <summary>Waits for the turn of a call.</summary>
+    /// <summary>Waits until the throttled rate allows a call with the given number of entries and bytes.</summary>
     public Task WaitAsync(int entries, long bytes) =>
         _pace.PayAsync(bytes + ((long)entries * EntryCost), CancellationToken.None);
 
-    // Before the view is published: a pass may begin as soon as it is.
+    // This runs before the view is published, because a migration can start immediately afterwards.
     void IViewObserver.Changing(ClusterView before, ClusterView after)
     {
         if (before.Members == after.Members) return;

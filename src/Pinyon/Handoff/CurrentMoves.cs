@@ -2,18 +2,23 @@ using Pinyon.Cluster;
 
 namespace Pinyon.Handoff;
 
-/// <summary>The slots that this node is bringing to other members now, and every write with them.</summary>
+/// <summary>
+/// Holds the slot migrations that this node is currently running, so that the write path can also send each write to
+/// its slot's migration target.
+/// </summary>
 internal sealed class CurrentMoves
 {
     private SlotMoves? _all;
 
-    /// <summary>Null: there are none.</summary>
+    /// <summary>The plan of the running migrations, or null if no migration is running.</summary>
     public SlotMoves? All
     {
         get => Volatile.Read(ref _all);
         set => Volatile.Write(ref _all, value);
     }
 
-    /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
+    /// <summary>
+    /// Returns the link to the member to which the slot is being migrated, or null if the slot is not migrating.
+    /// </summary>
     public MemberLink? NextHolderOf(int slot) => All?.NextHolderOf(slot);
 }

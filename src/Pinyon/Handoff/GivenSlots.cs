@@ -4,42 +4,56 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Decides when a slot that this node has given away becomes like any other member's.</summary>
-/// <param name="views">The cluster.</param>
+/// <summary>
+/// Tracks the slots that this node has migrated away, and changes them from <see cref="SlotState.Given"/> to
+/// <see cref="SlotState.Others"/> once no earlier request can still be using them.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
 internal sealed class GivenSlots(ViewPublisher views)
 {
-    /// <summary>By slot: after which farewell it is forgotten.</summary>
+    /// <summary>
+    /// For each slot, the number of the latest scheduled release. Only that release may change the slot's state.
+    /// </summary>
     private readonly int[] _farewells = new int[KeySlot.Count];
 
-    /// <summary>By slot: the instance that it was given to last.</summary>
+    /// <summary>For each slot, the run ID of the process to which the slot was last migrated.</summary>
     private readonly ulong[] _givenTo = new ulong[KeySlot.Count];
 
     private readonly Lock _lock = new();
     private SlotSet _closing = SlotSet.Empty;
     private int _lastFarewell;
 
-    /// <summary>Slots that this node no longer answers for, and takes back unless their next holder confirms them.
+    /// <summary>
+    /// The slots whose ownership is being transferred. This node no longer serves them, but resumes serving them unless
+    /// the target confirms the transfer.
     /// </summary>
     public SlotSet Closing => Volatile.Read(ref _closing);
 
     public void BeginClosing(SlotSet slots)
     {
-        foreach (int slot in slots) _farewells[slot] = 0;   // it was given before, and came back
+        // Cancel a release that is still scheduled from an earlier migration of this slot.
+        foreach (int slot in slots) _farewells[slot] = 0;
         lock (_lock) Volatile.Write(ref _closing, _closing | slots);
     }
 
-    /// <param name="slots">The slots.</param>
-    /// <param name="instance">The instance that has them now; 0 if this node has taken them back.</param>
+    /// <summary>Records that the ownership transfer of some slots has succeeded or been aborted.</summary>
+    /// <param name="slots">The slots that were being transferred.</param>
+    /// <param name="instance">The run ID of the new owner, or 0 if this node has resumed serving the slots.</param>
     public void EndClosing(SlotSet slots, ulong instance)
     {
         foreach (int slot in slots) _givenTo[slot] = instance;
         lock (_lock) Volatile.Write(ref _closing, _closing - slots);
     }
 
-    /// <summary>Those of some slots that an instance has not got from this node.</summary>
+    /// <summary>
+    /// Returns the subset of <paramref name="slots"/> that this node has not migrated to the process with the given run
+    /// ID.
+    /// </summary>
     public SlotSet NotGivenTo(ulong instance, SlotSet slots) => slots.Where(slot => _givenTo[slot] != instance);
 
-    /// <summary>Pings all members, since none may have been asked lately, and forgets the slots of lost ones.</summary>
+    /// <summary>
+    /// Pings all members to refresh their reachability, and then releases the migrated slots whose new owners are down.
+    /// </summary>
     public async Task NoticeLostAsync()
     {
         await Task.WhenAll(
@@ -47,7 +61,10 @@ internal sealed class GivenSlots(ViewPublisher views)
         await ForgetLostAsync();
     }
 
-    /// <summary>Forgets slots when no earlier request can be under way.</summary>
+    /// <summary>
+    /// Changes migrated slots to the remote state after a delay, when no request that started before the migration can
+    /// still be running.
+    /// </summary>
     public async Task ForgetAsync(SlotSet slots)
     {
         if (slots.IsEmpty) return;
@@ -63,12 +80,14 @@ internal sealed class GivenSlots(ViewPublisher views)
         SlotSet PastOf(ClusterView view) => (slots & GivenIn(view)).Where(slot => _farewells[slot] == farewell);
     }
 
-    /// <summary>Forgets slots whose owners have taken them and are lost. This node may have to save what it keeps of
-    /// them, like any replica or stand-in.</summary>
+    /// <summary>
+    /// Immediately changes migrated slots to the remote state if their new owners are down, so that this node can act
+    /// as a replica or fallback node for them.
+    /// </summary>
     public async Task ForgetLostAsync()
     {
         if (LostOf(views.Current).IsEmpty) return;
-        await Task.Yield();   // the caller may be the connection that has just ended
+        await Task.Yield(); // Leave the caller's stack, because the caller may be the connection that has just closed.
         await ForgetNowAsync(LostOf);
 
         SlotSet LostOf(ClusterView view) =>

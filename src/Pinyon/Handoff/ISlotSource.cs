@@ -3,30 +3,46 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>A group, whose entries go along when this node gives slots away.</summary>
+/// <summary>
+/// One group's entries, as slot migration and replica resync see them: they can be counted, dropped and sent by slot.
+/// </summary>
 internal interface ISlotSource
 {
     string Name { get; }
 
-    /// <summary>Whether there is nothing that others could lack: no entry, and no trace of a removal.</summary>
+    /// <summary>
+    /// Whether the group has nothing to migrate on this node: no entries, tombstones or invalidation watermarks.
+    /// </summary>
     bool IsEmpty { get; }
 
-    /// <summary>Counts the entries of some slots.</summary>
+    /// <summary>Returns the number of the group's entries in the given slots.</summary>
     long CountOf(SlotSet slots);
 
-    /// <summary>Drops the entries of some slots up to a version, at this node alone.</summary>
+    /// <summary>
+    /// Invalidates the entries in <paramref name="slots"/> whose versions are at or below <paramref name="version"/>,
+    /// on this node only.
+    /// </summary>
     void DropUpTo(SlotSet slots, ulong version);
 
-    /// <summary>Those of some slots in which a removal since a version has lost its tombstone early.</summary>
+    /// <summary>
+    /// Returns the subset of <paramref name="slots"/> in which a tombstone of at least the given version may have been
+    /// dropped early.
+    /// </summary>
     SlotSet ForgottenSince(SlotSet slots, ulong version);
 
-    /// <summary>How many members keep an entry besides its owner.</summary>
+    /// <summary>The number of members, besides the owner, that store each entry of the group.</summary>
     int Replicas { get; }
 
-    /// <summary>Notes in a member's backlog that it is to get all entries of some slots.</summary>
+    /// <summary>
+    /// Schedules a resync of all of the group's entries in <paramref name="slots"/> to the member behind
+    /// <paramref name="owner"/>.
+    /// </summary>
     void Owe(MemberLink owner, SlotSet slots);
 
-    /// <summary>Brings each member what there is of the slots that it gets. What a member does not take at once is in
-    /// its <see cref="MemberLink.Missed"/>. Ends early when no member can have all any more. Does not throw.</summary>
+    /// <summary>
+    /// Sends each target in <paramref name="moves"/> the group's entries in that target's slots. Entries that a target
+    /// does not accept are queued as hints in <see cref="MemberLink.Missed"/>. Stops early if all migrations have
+    /// failed. Does not throw.
+    /// </summary>
     Task BringAsync(SlotMoves moves);
 }

@@ -4,24 +4,32 @@ using Pinyon.Versions;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Remembers when members were lost and started anew: who has nothing of what was another one's.</summary>
+/// <summary>
+/// Records when each member went down and when it restarted, in order to determine which members still have the entries
+/// of a failed member.
+/// </summary>
 internal sealed class LostInstances(MonotonicTime time)
 {
-    // Two of three members are killed, and start again at about the same time. The second one in a slot's order would
-    // stand in for the first one, and has nothing either; the third one has all of it. It sees that from the times:
+    // Suppose that two of three members, a and b, are killed and restart at about the same time. Member b follows a in
+    // a slot's preference list and would normally restore a's entries, but b is empty too. Only the third member has
+    // the entries, and it can infer that from the order of events:
     //
-    //   a is lost    b is lost    b starts anew    a starts anew: what b has of a is not older than b
+    //   a goes down    b goes down    b restarts    a restarts: b started after a went down, so b is empty
     //
-    // One that can be reached again and does not ask for its slots was cut off, or frozen, and still has everything.
+    // A member that becomes reachable again without requesting its slots was only partitioned or frozen, and still has
+    // all of its entries.
 
     private const long AskingTime = 5_000;
 
     private readonly Lock _lock = new();
 
-    /// <summary>By name: where members have numbers, one that starts anew gets another link.</summary>
+    /// <summary>
+    /// The history of each member. It is keyed by name rather than by link, because a member that restarts with a new
+    /// run ID gets a new link.
+    /// </summary>
     private readonly Dictionary<string, Times> _all = [];
 
-    /// <summary>A member was lost, or can be reached again.</summary>
+    /// <summary>Records that a member has gone down or has become reachable again.</summary>
     public void Note(MemberLink link)
     {
         lock (_lock)
@@ -35,13 +43,16 @@ internal sealed class LostInstances(MonotonicTime time)
         }
     }
 
-    /// <summary>A member asks for its slots as another instance than before.</summary>
+    /// <summary>Records that a member has restarted, as shown by an import request with a new run ID.</summary>
     public void NoteStart(MemberLink link)
     {
         lock (_lock) _all[link.Member.Name] = new Times(StartedAt: time.Now, LostAt: 0, BackAt: 0);
     }
 
-    /// <summary>When a member was lost, if it is still, or may be starting anew; 0 = it is there.</summary>
+    /// <summary>
+    /// Returns the time at which a member went down, if it is still down or returned so recently that it may be
+    /// restarting. Returns 0 otherwise.
+    /// </summary>
     public long LostAt(MemberLink link)
     {
         lock (_lock)
@@ -51,14 +62,17 @@ internal sealed class LostInstances(MonotonicTime time)
         }
     }
 
-    /// <summary>Whether a member is lost too, or has started after another one was lost.</summary>
+    /// <summary>
+    /// Returns true if a member cannot supply the entries of another, failed member: it is down too, or it restarted
+    /// after <paramref name="otherLostAt"/>.
+    /// </summary>
     public bool IsEmpty(MemberLink link, long otherLostAt)
     {
         if (link.State is LinkState.Down || LostAt(link) != 0) return true;
         lock (_lock) return otherLostAt != 0 && _all.GetValueOrDefault(link.Member.Name).StartedAt >= otherLostAt;
     }
 
-    /// <summary>Forgets members that are gone.</summary>
+    /// <summary>Removes the history of members that are no longer in <paramref name="view"/>.</summary>
     public void Keep(ClusterView view)
     {
         lock (_lock)

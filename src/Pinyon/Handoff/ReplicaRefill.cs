@@ -4,25 +4,29 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Brings the replicas of this node's slots what they lack, after members have changed or started anew (R9).
+/// <summary>
+/// Performs a full resync of replicas: sends all entries of this node's slots to members that have newly become
+/// replicas, have restarted, or have missed too many writes.
 /// </summary>
-/// <param name="views">The cluster.</param>
-/// <param name="sources">The groups.</param>
-/// <param name="current">Slots on their way to other members, which come first.</param>
-/// <param name="node">This node.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="sources">The groups whose entries are sent.</param>
+/// <param name="current">The running slot migrations, which take priority over a resync.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicaRefill(
     ViewPublisher views, IReadOnlyList<ISlotSource> sources, CurrentMoves current, NodeContext node)
     : IViewObserver
 {
-    // A write goes to the members that are its slot's replicas at that time. One that becomes a replica later, or
-    // starts anew, has nothing of before, and would be an empty stand-in if this node were lost. So a slot's holder
-    // remembers which replicas have all of it, and brings it to the others in one pass over the groups:
+    // A write is replicated to the members that are its slot's replicas at that moment. A member that becomes a replica
+    // later, or restarts, lacks the earlier entries, and would be an empty fallback node if this node failed. The
+    // slot's current owner therefore tracks which replicas are in sync, and streams the slot to the others in one scan
+    // of each group.
     //
-    //   has all of a slot       after such a pass; or it was the slot's holder, and has given it to this node
-    //   does not any more       it is another instance, is no replica of the slot by the present view, or has missed
-    //                           more writes than its backlog can hold
+    // * A replica is in sync for a slot after such a resync, or if it was the previous owner and migrated the slot to
+    //   this node.
+    // * A replica is no longer in sync if it has a new run ID, if the current view no longer makes it a replica of the
+    //   slot, or if it has missed more writes than its hint queue can hold.
     //
-    // The same pass brings an owner what this node wrote in its place, if its backlog could not hold that (R6).
+    // The same mechanism returns fallback writes to their owner when they did not fit in the owner's hint queue.
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(5);
 
@@ -31,7 +35,9 @@ internal sealed class ReplicaRefill(
     private readonly Lock _lock = new();
     private readonly Dictionary<MemberLink, Replica> _known = [];
 
-    /// <summary>A member has told which instance it is.</summary>
+    /// <summary>
+    /// Records a member's run ID. If the run ID is new, the member is treated as empty and is resynced.
+    /// </summary>
     public void Note(MemberLink link, ulong instance)
     {
         if (_replicas == 0) return;
@@ -44,7 +50,7 @@ internal sealed class ReplicaRefill(
         Wake();
     }
 
-    /// <summary>A member has all of some slots.</summary>
+    /// <summary>Records that a member has all entries of the given slots, and needs no resync for them.</summary>
     public void NoteWhole(MemberLink link, SlotSet slots)
     {
         lock (_lock)
@@ -53,7 +59,7 @@ internal sealed class ReplicaRefill(
         }
     }
 
-    /// <summary>Whether a replica that can be reached lacks entries of this node.</summary>
+    /// <summary>Returns true if a reachable replica is missing entries of the slots that this node serves.</summary>
     public bool IsAnyBehind()
     {
         ClusterView view = views.Current;
@@ -120,12 +126,15 @@ internal sealed class ReplicaRefill(
 
     private SlotMove? NextOwed() => (
         from link in views.Current.Links
-        let forgotten = link.Missed.Forgotten   // first: a later write must not count as brought
+        // Read the generation first, so that a hint that is dropped later does not count as resynced.
+        let forgotten = link.Missed.Forgotten
         let owed = link.Missed.Owed
         where link.CanTake && !owed.IsEmpty
         select new SlotMove(link, owed, link.Instance) { Forgotten = forgotten, IsInstead = true }).FirstOrDefault();
 
-    /// <summary>The slots that one of the replicas lacks; null: none does, or they cannot be reached.</summary>
+    /// <summary>
+    /// Returns the next reachable replica that is out of sync, with the slots that it lacks, or null if there is none.
+    /// </summary>
     private SlotMove? NextDue()
     {
         ClusterView view = views.Current;
@@ -138,7 +147,8 @@ internal sealed class ReplicaRefill(
                     ? known
                     : new Replica(known.Instance, SlotSet.Empty, link.Missed.Forgotten);
                 _known[link] = now;
-                SlotSet missing = SlotsOf(view, link) - now.Whole - view.OwnedBy(link);   // SlotGives brings those
+                // Slots that are assigned to the member are migrated by SlotGives instead.
+                SlotSet missing = SlotsOf(view, link) - now.Whole - view.OwnedBy(link);
                 if (!missing.IsEmpty) return new SlotMove(link, missing, now.Instance);
             }
 
@@ -146,13 +156,18 @@ internal sealed class ReplicaRefill(
         }
     }
 
-    /// <summary>The slots that this node has, and another member is to keep too.</summary>
+    /// <summary>
+    /// Returns the slots that this node serves and for which the member behind <paramref name="link"/> is a replica.
+    /// </summary>
     private SlotSet SlotsOf(ClusterView view, MemberLink link) => view.Mine & view.KeptBy(link, _replicas);
 
-    /// <summary>What is known of a member.</summary>
-    /// <param name="Instance">Which instance it is.</param>
-    /// <param name="Whole">Slots of which it has all that this node has.</param>
-    /// <param name="Forgotten">Writes for which its backlog had no place, when this was found out.</param>
+    /// <summary>The synchronization state of one replica.</summary>
+    /// <param name="Instance">The run ID of the replica's process.</param>
+    /// <param name="Whole">The slots for which the replica has all of this node's entries.</param>
+    /// <param name="Forgotten">
+    /// The resync generation of the replica's hint queue when this state was recorded. If the generation changes, the
+    /// state is invalid.
+    /// </param>
     private sealed record Replica(ulong Instance, SlotSet Whole, long Forgotten)
     {
         public Replica With(SlotSet more) => this with { Whole = Whole | more };

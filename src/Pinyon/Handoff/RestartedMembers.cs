@@ -5,46 +5,55 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Decides what this node brings to a member that has started anew: what it has kept as a replica, or as a
-/// stand-in (R6, R9).</summary>
-/// <param name="views">The cluster.</param>
-/// <param name="sources">The groups.</param>
-/// <param name="given">Slots that this node has given away.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Restores the entries of a member that has restarted. It decides which of the entries that this node stores as a
+/// replica or fallback node are sent to that member.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="sources">The groups whose entries are sent.</param>
+/// <param name="given">Tracks the slots that this node has migrated away.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class RestartedMembers(
     ViewPublisher views, IReadOnlyList<ISlotSource> sources, GivenSlots given, NodeContext node)
 {
-    // A member that starts sends two takes. The first one finds the holders of its slots, and the second one names the
-    // slots that have none. Then this node acts:
+    // A starting member sends two import requests. The first finds the current owners of its slots, and the second
+    // lists the slots that have no current owner. This node then handles each slot in one of two ways:
     //
-    //   no member holds it        This node holds it, so that callers find its entries, until it has given it to the
-    //                             member (SlotGives). Only the first member in the slot's order that has entries does
-    //                             so; after a kill each replica, since those before it may have been killed too.
-    //   another one holds it      This node must not answer too: it may have missed writes. But the holder may be a
-    //                             stand-in that has little, so the same members send their replicas (ReplicaRefill).
+    // * The slot has no current owner. This node starts serving the slot, so that callers find the entries here, and
+    //   then migrates it to the restarted member (SlotGives). Normally only the first member in the preference list
+    //   that has entries does this. After a crash every replica does, because the members before it may have crashed
+    //   too.
+    // * Another member serves the slot. This node must not serve it as well, because it may have missed writes. But the
+    //   current owner may be a fallback node with few entries, so the same members send their replicas to the restarted
+    //   member (ReplicaRefill).
     //
-    // If this node was frozen or cut off, it gets only the second take, when the member answers for its slots already.
-    // It sends its replicas of the slots that no member held. A node that is younger than the member ignores that
-    // take: it has nothing of the member's last instance.
+    // If this node was frozen or partitioned, it receives only the second request, when the member already serves its
+    // slots. It then sends its replicas of the slots that had no owner. A node that started later than the member
+    // ignores that request, because it has no entries from the member's previous process.
 
     private readonly long _startedAt = node.Time.Now;
     private readonly LostInstances _lost = new(node.Time);
 
-    /// <summary>By name: the member may get another link at any time while it starts.</summary>
+    /// <summary>
+    /// The latest restart of each member. It is keyed by name, because a starting member's link can be replaced at any
+    /// time.
+    /// </summary>
     private readonly ConcurrentDictionary<string, Start> _starts = new();
 
     /// <inheritdoc cref="LostInstances.Note"/>
     public void Note(MemberLink link) => _lost.Note(link);
 
-    /// <summary>Forgets members that are gone.</summary>
+    /// <summary>Removes the records of members that are no longer in <paramref name="view"/>.</summary>
     public void Keep(ClusterView view)
     {
         _lost.Keep(view);
         foreach (string name in _starts.Keys.Where(name => view.Find(name) is null)) _starts.TryRemove(name, out _);
     }
 
-    /// <summary>Handles a member's take.</summary>
-    /// <returns>Whether it is the first one since the member has started anew.</returns>
+    /// <summary>
+    /// Handles a member's import request and, if the member has restarted, starts restoring its entries.
+    /// </summary>
+    /// <returns>True if this is the first request from the member's new process.</returns>
     public async Task<bool> HearAsync(MemberLink link, SlotTake take)
     {
         Start? start = _starts.GetValueOrDefault(take.Sender);
@@ -67,14 +76,18 @@ internal sealed class RestartedMembers(
         _lost.NoteStart(link);
         if (wasKilled) link.Restarts++;
 
-        // Replicas that have missed much may have keys whose tombstones are gone.
+        // After a long outage of the member, this node's replicas may contain removed keys whose tombstones have
+        // expired.
         bool isFresh = take.IsStarting && (lostAt == 0 || node.Time.Now - lostAt < SlotTakes.LongestRecovery);
         return new Start(take.Instance, lostAt, wasKilled, isFresh);
     }
 
-    // 1. Hide the old entries of slots that were given to the last instance, unless this node replicates them.
-    // 2. Hold the slots of other lost owners for which the member is now the first stand-in, so that it gets them.
-    //    Skip this if this node has missed the start: it was cut off, so those owners may be alive.
+    // Prepares this node for restoring a restarted member:
+    // 1. Invalidate the old entries of slots that were migrated to the member's previous process, unless this node is
+    //    their replica.
+    // 2. Start serving the slots of other unreachable owners for which the member is now the first fallback node, so
+    //    that they migrate to it. Skip this step if this node missed the member's start: this node was then
+    //    partitioned, and those owners may be alive.
     private async Task PrepareAsync(SlotTake take, Start start)
     {
         await views.ChangeAsync(view => view.States.With(
@@ -104,7 +117,8 @@ internal sealed class RestartedMembers(
         return Holding(view, held);
     });
 
-    // The member may ask again, and have some of its slots from this node already.
+    // Returns the requested slots that are assigned to the sender, except those that this node has already migrated to
+    // it. The sender may repeat its request.
     private SlotSet Wanted(ClusterView view, SlotTake take) => view.Find(take.Sender) is { } link
         ? given.NotGivenTo(take.Instance, take.Slots & view.OwnedBy(link))
         : SlotSet.Empty;
@@ -119,17 +133,21 @@ internal sealed class RestartedMembers(
     private static SlotStates Holding(ClusterView view, SlotSet slots) =>
         view.States.With(slots & view.States.In(SlotState.Others), SlotState.Held);
 
-    /// <summary>The last start of a member.</summary>
-    /// <param name="Instance">The instance that has started.</param>
-    /// <param name="LostAt">When the last one was lost; 0 if this node did not notice.</param>
-    /// <param name="WasKilled">Whether the last one ended without a leave.</param>
-    /// <param name="IsFresh">Whether this node was in touch with the member until lately.</param>
+    /// <summary>The state of a member's latest restart.</summary>
+    /// <param name="Instance">The run ID of the new process.</param>
+    /// <param name="LostAt">
+    /// The time at which the previous process went down, or 0 if this node did not detect that.
+    /// </param>
+    /// <param name="WasKilled">Whether the previous process exited without leaving gracefully.</param>
+    /// <param name="IsFresh">
+    /// Whether this node was in contact with the member until recently, so that its replicas are safe to restore.
+    /// </param>
     private sealed record Start(ulong Instance, long LostAt, bool WasKilled, bool IsFresh)
     {
-        /// <summary>Completes when this node knows which other members are lost.</summary>
+        /// <summary>Completes when this node has determined which other members are down.</summary>
         public Task Prepared { get; set; } = Task.CompletedTask;
 
-        /// <summary>The slots whose replicas were put into the backlog.</summary>
+        /// <summary>The slots that have already been scheduled for a resync to the restarted member.</summary>
         public SlotSet Owed { get; set; } = SlotSet.Empty;
     }
 }

@@ -8,14 +8,18 @@ using Pinyon.Versions;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Brings slots to the members that shall own them, with all that is in them, and then gives them away (R7).
+/// <summary>
+/// Runs the source side of slot migration: sends a slot's entries to its pending owner, and then transfers the
+/// ownership of the slot.
 /// </summary>
-/// <param name="views">The cluster.</param>
-/// <param name="sources">The groups.</param>
-/// <param name="current">The moves under way, to which writes go too.</param>
-/// <param name="refill">Learns of members that start anew.</param>
-/// <param name="absences">Knows who was away for too long.</param>
-/// <param name="node">This node.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="sources">The groups whose entries are migrated.</param>
+/// <param name="current">
+/// Exposes the running migrations to the write path, which also sends new writes to the targets.
+/// </param>
+/// <param name="refill">Resyncs replicas, and is notified of members that have restarted.</param>
+/// <param name="absences">Detects members that return after a long outage.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class SlotGives(
     ViewPublisher views,
     IReadOnlyList<ISlotSource> sources,
@@ -25,29 +29,29 @@ internal sealed class SlotGives(
     NodeContext node)
     : IViewObserver
 {
-    // The entries move first, and the slot when nothing is missing. So there is one member at every moment that answers
-    // for a slot, and it has all of it:
+    // The entries are sent first, and the ownership is transferred only when the target has all of them. So at most one
+    // member serves a slot at any time, and that member has all of its entries:
     //
-    //   this node, which holds the slot              the member that shall own it
-    //   answers for it; offers it          ────────► shall own it too; answers `moved` until it has it (SlotTakes)
-    //   1 each write goes there too ───────────────► keeps it, unless what it has is newer
-    //   2 one pass over the groups brings the rest ►
-    //   3 stops answering; the writes under way end
-    //   4 the last of them are there ──────────────►
-    //   5 give ────────────────────────────────────► holds the slot
-    //   6 forgets its entries when no read of before can be under way
+    //   source (this node, the current owner)             target (the pending owner, see SlotTakes)
+    //   0 offers the slot and keeps serving it ─────────► accepts, and redirects requests for now
+    //   1 also sends every new write ───────────────────► stores it, unless it has a newer version
+    //   2 scans each group and sends all entries ───────►
+    //   3 stops serving; waits for in-flight writes
+    //   4 waits until the last writes have arrived ─────►
+    //   5 transfers the ownership ──────────────────────► starts serving the slot
+    //   6 drops the entries when no earlier read can still be running
     //
-    // From 3 to 5 neither of the two answers, and callers ask them in turn: a few milliseconds. If the other one is
-    // lost in this time, this node goes on as if nothing had been.
+    // Between steps 3 and 5, which take a few milliseconds, neither node serves the slot, and callers are redirected
+    // back and forth. If the target fails during that time, this node resumes serving the slot.
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan DrainStep = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>How long a member has to say that it has a slot, before it is asked again.</summary>
+    /// <summary>How long to wait for the target's reply to an offer or ownership transfer before retrying.</summary>
     private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a node that leaves waits for members that do not answer.</summary>
+    /// <summary>How long a leaving node waits for unresponsive members to return and accept its data.</summary>
     private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
@@ -55,10 +59,13 @@ internal sealed class SlotGives(
     private readonly WorkLoop _loop = new(views, node.Logger, LongestPause);
     private readonly Lock _lock = new();
 
-    /// <summary>Slots of lost owners that this node has taken along while it leaves; each only once.</summary>
+    /// <summary>
+    /// The slots of unreachable owners that this leaving node has started to serve in order to migrate their entries.
+    /// Each slot is rescued only once.
+    /// </summary>
     private SlotSet _saved = SlotSet.Empty;
 
-    /// <summary>Calls of <see cref="LeaveAsync"/> that are under way.</summary>
+    /// <summary>The number of running calls of <see cref="LeaveAsync"/>.</summary>
     private int _leaves;
 
     private HandoffStatistics _past;
@@ -69,7 +76,9 @@ internal sealed class SlotGives(
 
     public required BackgroundPace Pace { get; init; }
 
-    /// <summary>What is on its way, and what was.</summary>
+    /// <summary>
+    /// The numbers of slots that are migrating and importing now, and the totals migrated since the node started.
+    /// </summary>
     public HandoffStatistics Statistics
     {
         get
@@ -85,15 +94,19 @@ internal sealed class SlotGives(
         }
     }
 
-    // Another node has its name. If this one gave slots away, the others would think that the other one is leaving.
+    // True in a name conflict. This node must not migrate slots then, because members would conclude that the other
+    // node with this name is leaving.
     private bool IsReplaced => views.Membership is IJoinedMembership { NameTaken.IsCancellationRequested: true };
 
-    /// <summary>Looks whether there is something to give: members have changed, or one has asked for its slots.
+    /// <summary>
+    /// Triggers a check for slots to migrate, for example after a membership change or an import request.
     /// </summary>
     public void Wake() => _loop.Wake(MoveAsync);
 
-    /// <summary>Gives all slots to the members that come next, as far as they can be reached.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>
+    /// Migrates all of this node's slots to the next reachable members in their preference lists, for a graceful leave.
+    /// </summary>
+    /// <param name="cancellationToken">A token that stops waiting for the migration.</param>
     public async Task LeaveAsync(CancellationToken cancellationToken)
     {
         bool isFirst = !node.IsLeaving;
@@ -106,13 +119,14 @@ internal sealed class SlotGives(
             Wake();
             await _loop.WhenIdle.WaitAsync(cancellationToken);
 
-            // What no member could take, and what was written in place of a silent one, is nowhere else. If the process
-            // of that member is gone, it may never come back.
+            // Wait for unresponsive members, because unmigrated slots and undelivered hints exist only on this node. Do
+            // not wait for a member whose process has exited, because it may never return.
             for (TimeSpan waited = default; waited < LongestSilence && IsOwing(waited); waited += Step)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 await views.DelayAsync(Step);
-                await _loop.WhenIdle.WaitAsync(cancellationToken);   // one is back, and takes it
+                // If a member has returned, wait for the migration to it.
+                await _loop.WhenIdle.WaitAsync(cancellationToken);
             }
         }
         catch (OperationCanceledException) when (isFirst)
@@ -134,7 +148,7 @@ internal sealed class SlotGives(
         if (missing > 0) NodeLog.HandoffCutShort(node.Logger, slots.Count, missing, entries);
     }
 
-    /// <summary>The slots that this node has, and others are to have.</summary>
+    /// <summary>Returns the slots that this node still has to migrate to other members.</summary>
     private SlotSet Leaving()
     {
         ClusterView view = views.Current;
@@ -155,7 +169,7 @@ internal sealed class SlotGives(
         else if ((after.Mine - after.Owned - before.Mine).IsEmpty
             && (!node.IsLeaving || (after.Mine & before.States.In(SlotState.Awaited)).IsEmpty))
         {
-            return;   // it has received no slot that it must pass on
+            return; // This node has gained no slot that it must migrate onward.
         }
 
         Wake();
@@ -168,11 +182,14 @@ internal sealed class SlotGives(
         if (link.CanTake || node.IsLeaving) Wake();
     }
 
-    /// <summary>A member has asked for the slots that it shall own.</summary>
-    /// <param name="request">A <see cref="SlotTake"/>.</param>
-    /// <returns>Those that this node has now: it brings them as soon as it knows the member too. Busy: the member is
-    /// starting, and not known yet; there may be more when it is. Or it has asked for no slots, and entries are still
-    /// on their way (<see cref="SpareReplicas"/>).</returns>
+    /// <summary>Handles an import request, in which a member asks for the slots that are assigned to it.</summary>
+    /// <param name="request">The encoded <see cref="SlotTake"/>.</param>
+    /// <returns>
+    /// The requested slots that this node serves; they are migrated as soon as the member is in this node's view. The
+    /// status is <c>Busy</c> if the member is starting and is not in the view yet, so the list may be incomplete. For a
+    /// request without slots, <c>Busy</c> means that entries are still being transferred (see
+    /// <see cref="SpareReplicas"/>).
+    /// </returns>
     public async ValueTask<PeerResult> AnswerAsync(PeerRequest request)
     {
         var take = SlotTake.Of(request);
@@ -186,7 +203,8 @@ internal sealed class SlotGives(
             refill.Note(link, take.Instance);
             Wake();
 
-            // Otherwise this node would still write in its place when it begins to answer.
+            // Wait for the link to reopen. Otherwise this node would still accept fallback writes after the member
+            // starts serving.
             if (isNew) await back.EndsWithinAsync(AnswerTime / 2, node.TimeProvider, CancellationToken.None);
         }
 
@@ -200,8 +218,9 @@ internal sealed class SlotGives(
         || !views.Current.States.In(SlotState.Awaited).IsEmpty
         || SlotMoves.Due(views.Current, node.IsLeaving).Count > 0;
 
-    // This node leaves, and comes first in place of a lost owner: what it has written there, or kept as a replica, may
-    // be nowhere else. Not after the leave: it would accept writes again, and may end at any moment.
+    // While this node is leaving, starts serving the slots for which it is the first fallback of an unreachable owner,
+    // so that they are migrated too. Their fallback writes and replicas may exist nowhere else. This must not run after
+    // the leave has completed, because the node would accept writes again and may exit at any moment.
     private Task HoldLostAsync() => views.ChangeAsync(view =>
     {
         SlotSet lost = view.Links
@@ -212,7 +231,9 @@ internal sealed class SlotGives(
         return view.States.With(slots, SlotState.Held);
     });
 
-    /// <summary>Brings and gives what there is now.</summary>
+    /// <summary>
+    /// Runs one migration round: offers the slots that are due, sends their entries, and transfers their ownership.
+    /// </summary>
     private async Task<WorkRound> MoveAsync()
     {
         if (IsReplaced) return WorkRound.Over;
@@ -259,8 +280,10 @@ internal sealed class SlotGives(
         return _past with { Entries = _past.Entries + entries, Bytes = _past.Bytes + bytes };
     }
 
-    // Awaited slots whose holder is lost count too: this node will soon hold them. An empty node waits as well, because
-    // it accepts writes for the slots that it holds; but only a second for a member that has never answered.
+    // Returns true if this leaving node should keep waiting, because it has slots or hints that a member may still
+    // accept. Importing slots whose current owner is down count too, because this node will soon serve them. An empty
+    // node also waits, because it accepts writes for the slots that it serves, but for only one second if the member
+    // has never replied.
     private bool IsOwing(TimeSpan waited)
     {
         ClusterView view = views.Current;
@@ -277,7 +300,10 @@ internal sealed class SlotGives(
             view.States.HolderOf(slot) is not { } holder || view.Find(holder.Name) is null or { State: LinkState.Down };
     }
 
-    /// <summary>Asks a member which slots it takes: it may see other members, or be leaving too.</summary>
+    /// <summary>
+    /// Offers slots to a member, and returns a migration of those that it accepts, or null if it accepts none. The
+    /// member may decline because it has a different view or is leaving too.
+    /// </summary>
     private async Task<SlotMove?> OfferAsync(MemberLink link, SlotSet slots)
     {
         foreach (SlotGive warning in absences.WarningsOf(link.Member.Name, slots))
@@ -294,7 +320,7 @@ internal sealed class SlotGives(
 
     private async Task<bool> GiveAsync(SlotMove move, SlotMoves moves)
     {
-        await HasAllAsync(move);   // or most of it, while it is written on
+        await HasAllAsync(move); // Let the target catch up as far as possible while this node still accepts writes.
         if (!move.IsWhole || move.To.Missed.IsRefused) return false;
         SlotSet slots = SlotSet.Empty;
         await views.ChangeAsync(view =>
@@ -319,11 +345,14 @@ internal sealed class SlotGives(
         lock (_lock) _past = _past with { SlotsGiven = _past.SlotsGiven + slots.Count };
         (long entries, long bytes) = moves.CountOf(slots);
         NodeLog.SlotsGiven(node.Logger, slots.Count, move.To.Member.Name, entries, bytes);
-        if (!node.IsLeaving) _ = Given.ForgetAsync(slots);   // else it names their holder until it ends
+        // A leaving node keeps redirecting to the new owner until it exits.
+        if (!node.IsLeaving) _ = Given.ForgetAsync(slots);
         return true;
     }
 
-    /// <summary>Waits a little until a member has what it missed.</summary>
+    /// <summary>
+    /// Waits briefly for the target's hint queue to drain, and returns true if the target then has all entries.
+    /// </summary>
     private async Task<bool> HasAllAsync(SlotMove move)
     {
         var until = Deadline.After(AnswerTime, node.TimeProvider);
@@ -336,8 +365,8 @@ internal sealed class SlotGives(
         return move.IsWhole && move.To.Missed.IsEmpty;
     }
 
-    /// <summary>Offers slots, or gives them, until the member has answered.</summary>
-    /// <returns>Null: it is lost.</returns>
+    /// <summary>Sends an offer or ownership transfer to a member, and retries until the member replies.</summary>
+    /// <returns>The member's result, or null if the member is unreachable or did not reply in time.</returns>
     private async Task<PeerResult?> AskAsync(MemberLink link, SlotGive give)
     {
         ClusterView view = views.Current;
@@ -360,11 +389,13 @@ internal sealed class SlotGives(
             }
             catch (PeerException)
             {
-                if (await link.AnswersAsync()) await views.DelayAsync(Step);   // it may be busy
+                // The member replies to pings, so it may only be busy.
+                if (await link.AnswersAsync()) await views.DelayAsync(Step);
             }
         }
 
-        // What was sent may still arrive: this node takes the slots back when it would be refused.
+        // The request may still arrive. Wait until its deadline has passed, and the target would reject it, before
+        // serving the slots again.
         if (!link.IsGone) await views.DelayAsync(HybridClock.Between(node.Clock.Now, notAfter));
         return null;
     }

@@ -3,24 +3,34 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Slots on their way to one member.</summary>
-/// <param name="To">The member.</param>
-/// <param name="Slots">The slots that it takes.</param>
-/// <param name="Instance">Which instance of the member it is: another one has nothing of what this one has.</param>
+/// <summary>The transfer of a set of slots to one member, in a slot migration or a replica resync.</summary>
+/// <param name="To">The link to the target member.</param>
+/// <param name="Slots">The slots whose entries are sent.</param>
+/// <param name="Instance">
+/// The run ID of the target's process. If the target restarts, the entries sent so far are lost.
+/// </param>
 internal sealed record SlotMove(MemberLink To, SlotSet Slots, ulong Instance)
 {
-    /// <summary>The writes that the member's backlog had forgotten when the move began.</summary>
+    /// <summary>
+    /// The resync generation of the target's hint queue when the transfer started. A later change means that hints were
+    /// dropped.
+    /// </summary>
     public long Forgotten { get; init; } = To.Missed.Forgotten;
 
-    /// <summary>Whether this node has the entries only because it stood in for their owner (R6).</summary>
+    /// <summary>
+    /// Whether the transfer returns entries to their owner that this node stores only as a fallback node or replica.
+    /// </summary>
     public bool IsInstead { get; init; }
 
-    /// <summary>Whether the pass has left entries to the member's backlog.</summary>
+    /// <summary>Whether some entries could not be sent directly and were queued as hints instead.</summary>
     public bool IsDeferred { get; set; }
 
-    /// <summary>Whether the pass over a group has ended early.</summary>
+    /// <summary>Whether the scan of some group stopped before it had sent all entries.</summary>
     public bool IsCutShort { get; set; }
 
-    /// <summary>Whether the member can be reached, and there was room for all that it has missed since.</summary>
+    /// <summary>
+    /// Whether the transfer can still succeed: no scan was aborted, the target can accept slots, and none of its hints
+    /// have been dropped since the start.
+    /// </summary>
     public bool IsWhole => !IsCutShort && To.CanTake && To.Missed.Forgotten == Forgotten;
 }

@@ -4,20 +4,26 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Slots that this node holds and is bringing to their next holders.</summary>
+/// <summary>
+/// A set of slot migrations that run together, one for each target member. It maps each slot to its target, and counts
+/// the entries that have been sent.
+/// </summary>
 internal sealed class SlotMoves
 {
     private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>By slot: its place in <see cref="All"/>, from 1; 0 = it is not moving.</summary>
+    /// <summary>
+    /// For each slot, the one-based index of its migration in <see cref="All"/>, or 0 if the slot is not migrating.
+    /// </summary>
     private readonly ushort[] _places = new ushort[KeySlot.Count];
 
     private readonly Lock _lock = new();
 
-    /// <summary>By slot; null until something was brought.</summary>
+    /// <summary>For each slot, the entries and bytes sent so far. Null until the first batch has been sent.</summary>
     private (int Entries, long Bytes)[]? _brought;
 
-    /// <param name="all">One for each member.</param>
+    /// <summary>Creates a plan from migrations whose slots do not overlap.</summary>
+    /// <param name="all">The migrations, one for each target member.</param>
     public SlotMoves(IReadOnlyList<SlotMove> all)
     {
         All = all;
@@ -27,16 +33,18 @@ internal sealed class SlotMoves
         }
     }
 
-    /// <summary>One for each member.</summary>
+    /// <summary>The migrations of this plan, one for each target member.</summary>
     public IReadOnlyList<SlotMove> All { get; }
 
-    /// <summary>Slows the passes over all groups; null for full speed.</summary>
+    /// <summary>The throttle that all groups share during this migration, or null to run at full speed.</summary>
     public BackgroundPace? Pace { get; init; }
 
-    /// <summary>The member that a slot is being brought to; null: it is not moving.</summary>
+    /// <summary>
+    /// Returns the link to the member to which the slot is being migrated, or null if the slot is not in this plan.
+    /// </summary>
     public MemberLink? NextHolderOf(int slot) => _places[slot] is > 0 and var place ? All[place - 1].To : null;
 
-    /// <summary>Counts entries that have arrived.</summary>
+    /// <summary>Adds entries that a target has accepted to the per-slot statistics.</summary>
     public void Count(ReplicaWrite[] writes)
     {
         lock (_lock)
@@ -50,7 +58,10 @@ internal sealed class SlotMoves
         }
     }
 
-    /// <summary>The entries of some slots that were brought so far, and the bytes of their keys and values.</summary>
+    /// <summary>
+    /// Returns the number of entries sent so far in the given slots, and the total size of their keys and values in
+    /// bytes.
+    /// </summary>
     public (long Entries, long Bytes) CountOf(SlotSet slots)
     {
         lock (_lock)
@@ -67,7 +78,9 @@ internal sealed class SlotMoves
         }
     }
 
-    /// <summary>Logs regularly how much was brought, until the timer is disposed.</summary>
+    /// <summary>
+    /// Starts a timer that logs the migration's progress every five seconds. Dispose the timer to stop it.
+    /// </summary>
     public ITimer LogProgress(NodeContext node) => node.TimeProvider.CreateTimer(
         _ =>
         {
@@ -78,20 +91,23 @@ internal sealed class SlotMoves
         LogInterval,
         LogInterval);
 
-    /// <summary>The slots that this node holds and others are to have, by their next holders.</summary>
-    /// <param name="view">What this node holds, and who shall own it.</param>
-    /// <param name="isLeaving">Whether all of it goes: what is this node's own, to the next member in its order.
+    /// <summary>Returns the slots that this node serves but must migrate, grouped by pending owner.</summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="isLeaving">
+    /// Whether this node is leaving. If so, its assigned slots are included, each going to the next member in its
+    /// preference list.
     /// </param>
     public static Dictionary<MemberLink, SlotSet> Due(ClusterView view, bool isLeaving) =>
         ByNextHolder(view, isLeaving ? view.Mine : view.Mine - view.Owned, isLeaving);
 
-    /// <summary>Groups slots by their next holders, and omits those that have none.</summary>
+    /// <summary>Groups slots by pending owner, and omits the slots that have none.</summary>
     public static Dictionary<MemberLink, SlotSet> ByNextHolder(ClusterView view, SlotSet left, bool isLeaving)
     {
         Dictionary<MemberLink, SlotSet> due = [];
         while (!left.IsEmpty)
         {
-            // A link may go down at any time, so that a member comes twice.
+            // Links can change state during this loop, so the same member can come up twice. Its slots are merged
+            // below.
             MemberLink? next = NextHolderOf(view, left.Slots().First(), isLeaving);
             SlotSet slots = left.Where(slot => NextHolderOf(view, slot, isLeaving) == next);
             if (next is not null && !slots.IsEmpty) due[next] = due.GetValueOrDefault(next, SlotSet.Empty) | slots;
@@ -101,8 +117,10 @@ internal sealed class SlotMoves
         return due;
     }
 
-    /// <summary>The next holder of a slot of this node: the first member in its order that can take it. Null if that
-    /// is this node, or there is none.</summary>
+    /// <summary>
+    /// Returns the pending owner of a slot that this node serves: the first member in the preference list that can
+    /// accept slots. Returns null if there is none, or if this node comes first and is not leaving.
+    /// </summary>
     public static MemberLink? NextHolderOf(ClusterView view, int slot, bool isLeaving)
     {
         for (int rank = 0; rank < view.Members.Length; rank++)

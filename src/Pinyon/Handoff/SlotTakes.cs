@@ -5,45 +5,58 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Finds out who has the slots that this node shall own, and holds them as soon as no other member does (R7).
+/// <summary>
+/// Runs the target side of slot migration: finds the current owners of the slots that are assigned to this node, and
+/// starts serving each slot once it has been transferred or no other member serves it.
 /// </summary>
-/// <param name="views">The cluster.</param>
-/// <param name="refill">Learns which members have all of a slot.</param>
-/// <param name="absences">Knows who was away for too long.</param>
-/// <param name="node">This node.</param>
-/// <param name="waitsForJoin">Whether it asks no member before <see cref="JoinAsync"/>. Until then this node's name may
-/// turn out to belong to another node, whose slots the members would take for free.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="refill">Resyncs replicas, and is notified of members that already have all entries of a slot.</param>
+/// <param name="absences">Detects members that return after a long outage.</param>
+/// <param name="node">The shared services of this node.</param>
+/// <param name="waitsForJoin">
+/// Whether to send no import requests before <see cref="JoinAsync"/> is called. Until then a name conflict is possible,
+/// and members would wrongly conclude that the other node with this name has lost its slots.
+/// </param>
 internal sealed class SlotTakes(
     ViewPublisher views, ReplicaRefill refill, Absences absences, NodeContext node, bool waitsForJoin)
     : IViewObserver
 {
-    // One way for a member that joins, that returns, and that takes over from one that is gone: all others are asked.
+    // The procedure is the same whether this node joins, returns, or takes over from a failed member. It sends an
+    // import request to every other member, and handles each slot according to the replies:
     //
-    //   one has the slot         it brings all that is in it, and gives it (SlotGives). It is asked again now and then,
-    //                            since it may be lost, or give the slot to another member
-    //   no member has it         in two rounds, one after the other: in a single one a slot could slip through, on its
-    //                            way between two members. This node holds it, with what it has itself. One that starts
-    //                            names it in the second round, and replicas and stand-ins bring what they have
-    //   one cannot be reached    it counts as one that has nothing. When it is back, it brings its replicas too
+    // * A member serves the slot. That member sends the entries and transfers the slot (SlotGives). The request is
+    //   repeated periodically, because the member may fail or migrate the slot elsewhere.
+    // * No member serves the slot in two consecutive rounds. One round is not enough, because it could miss a slot that
+    //   is moving between two members. This node then serves the slot with the entries that it has. A starting node
+    //   lists such slots in its second request, so that replicas and fallback nodes send their entries.
+    // * A member is unreachable. It is treated as having no slots. When it returns, it sends its replicas too.
     //
-    // What this node holds already is asked for too when it meets members anew: after a split both sides have it.
+    // When a member appears or reappears, this node also asks it about the slots that this node already serves, because
+    // after a network partition both sides serve them.
 
     private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long this node waits for the others to learn that it is a member.</summary>
+    /// <summary>
+    /// How long a starting node keeps retrying a member that does not have this node in its view yet.
+    /// </summary>
     private static readonly TimeSpan LongestNews = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a member is asked that answers pings and nothing else.</summary>
+    /// <summary>How long a request is retried when the member replies to pings but not to the request.</summary>
     public static readonly TimeSpan LongestAsking = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Members whose last gift is remembered.</summary>
+    /// <summary>
+    /// The maximum number of source members whose latest ownership transfer is remembered in order to detect retries.
+    /// </summary>
     private const int MostGivers = 10_000;
 
-    /// <summary>Milliseconds after the start in which replicas are asked; well within a tombstone's life.</summary>
+    /// <summary>
+    /// How long after its start this node still asks replicas to restore its entries, in milliseconds. It is well below
+    /// the tombstone lifetime.
+    /// </summary>
     public const long LongestRecovery = 5 * 60_000;
 
     private readonly long _startedAt = node.Time.Now;
@@ -55,13 +68,18 @@ internal sealed class SlotTakes(
     private readonly TaskCompletionSource _known = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Dictionary<string, SlotSet> _holders = [];
 
-    /// <summary>Slots that several members had at once: none of them has all that this node gets.</summary>
+    /// <summary>
+    /// The slots that several members were serving at once. No single one of those members has all entries that this
+    /// node imports.
+    /// </summary>
     private volatile SlotSet _shared = SlotSet.Empty;
 
-    /// <summary>What no member had when they were asked last.</summary>
+    /// <summary>The importing slots that no member was serving in the previous round of import requests.</summary>
     private SlotSet _free = SlotSet.Empty;
 
-    /// <summary>What no member had while this node was starting; null before the first answers.</summary>
+    /// <summary>
+    /// The slots that no member was serving while this node was starting, or null until the first round has completed.
+    /// </summary>
     private volatile SlotSet? _unheld;
 
     private volatile bool _mayAsk = !waitsForJoin;
@@ -69,18 +87,21 @@ internal sealed class SlotTakes(
     /// <inheritdoc cref="NodeContext.Instance"/>
     public ulong Instance { get; } = node.Instance;
 
-    /// <summary>Whether it has begun to ask the members.</summary>
+    /// <summary>Whether this node has started to send import requests.</summary>
     public bool HasBegun => _mayAsk;
 
     private bool IsStarting => waitsForJoin && !_known.Task.IsCompleted;
 
-    /// <summary>Asks now: something may have changed.</summary>
+    /// <summary>Triggers a round of import requests, unless this node is still waiting to join.</summary>
     public void Wake()
     {
         if (_mayAsk) _loop.Wake(TakeAsync);
     }
 
-    /// <summary>Completes when it is known of every slot of this node who has it.</summary>
+    /// <summary>
+    /// Starts sending import requests, and completes when every slot assigned to this node is either served here or has
+    /// a known current owner.
+    /// </summary>
     public async Task JoinAsync(CancellationToken cancellationToken)
     {
         _mayAsk = true;
@@ -88,10 +109,16 @@ internal sealed class SlotTakes(
         if (IsAnyUnknown(views.Current)) await _known.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>A member offers slots to this node, or gives them when all that is in them is here.</summary>
-    /// <param name="request">A <see cref="SlotGive"/>, with the clock of its first attempt.</param>
-    /// <returns>What this node takes, and its instance; "not found" if it is leaving; "late" if the giver has taken the
-    /// slots back.</returns>
+    /// <summary>
+    /// Handles a migration request, in which a member offers slots to this node or transfers their ownership.
+    /// </summary>
+    /// <param name="request">
+    /// The encoded <see cref="SlotGive"/>. Its clock is that of the sender's first attempt.
+    /// </param>
+    /// <returns>
+    /// The slots that this node accepts, and this node's run ID. The status is <c>NotFound</c> if this node is leaving,
+    /// and <c>Late</c> if the request's deadline has passed, so that the source may have resumed serving the slots.
+    /// </returns>
     public async ValueTask<PeerResult> AnswerAsync(PeerRequest request)
     {
         var give = SlotGive.Of(request);
@@ -103,8 +130,9 @@ internal sealed class SlotTakes(
         if (give.IsLeaving && views.Current.Find(give.Sender) is { } link) link.IsLeaving = true;
         if (node.IsLeaving) return new PeerResult(PeerStatus.NotFound);
 
-        // A change that began before it was known to leave may hide what is left here of these slots. What it brings
-        // must come after that, and must not be merged with a spare replica, which is out of date.
+        // A view change that started before the sender was known to be leaving may still invalidate this node's old
+        // entries in these slots, so wait for that change before accepting new entries. Also drop any spare replica,
+        // which is out of date and must not be merged with the new entries.
         ClusterView current = views.Current;
         if (give is { IsOffer: true, IsLeaving: true })
         {
@@ -120,8 +148,8 @@ internal sealed class SlotTakes(
         return new PeerResult(PeerStatus.Found, taken.IsEmpty ? default : taken.ToBytes(), side, Version: Instance);
     }
 
-    // This node's old entries may have been removed (Absences). Without them it lacks what the giver has, so it awaits
-    // the slots like a member that joins.
+    // Handles a warning that this node's old entries may have been removed during its outage (Absences). This node
+    // drops those entries, and imports the slots again like a joining member.
     private async Task AwaitAgainAsync(SlotGive warning)
     {
         SlotSet slots = absences.Heed(warning, warning.Slots & views.Current.Owned);
@@ -136,19 +164,21 @@ internal sealed class SlotTakes(
         Wake();
     }
 
-    // The answer may have been lost. A refusal now would leave the slots with both members.
+    // Returns true if this node has already accepted this transfer. The source retries when the reply is lost, and
+    // rejecting the retry would leave both nodes serving the slots.
     private bool HasTaken(string giver, ulong clock)
     {
         lock (_lock) return _taken.TryGetValue(giver, out ulong last) && last == clock;
     }
 
-    // Taken twice, slots could come back that went on in between.
+    // Starts serving the transferred slots. A repeated transfer is ignored, because it could bring back slots that this
+    // node has since migrated onward.
     private Task HoldAsync(string giver, SlotSet slots, ulong clock) => views.ChangeAsync(view =>
     {
         lock (_lock)
         {
             if (_taken.GetValueOrDefault(giver) == clock) return view.States;
-            if (_taken.Count == MostGivers) _taken.Clear();   // most of them are long gone
+            if (_taken.Count == MostGivers) _taken.Clear(); // Most of these members left long ago.
             _taken[giver] = clock;
             _holders.Remove(giver);
         }
@@ -167,7 +197,8 @@ internal sealed class SlotTakes(
     {
         if (before.Members == after.Members) return;
 
-        // One that was taken off the list may run on, with all that it has; one that is dead was down before.
+        // Remember removed members that were still reachable, because they may keep running and serving slots. A member
+        // that has failed was already marked as down.
         IEnumerable<Member> left = before.Links
             .Where(link => link.State is not LinkState.Down && after.Find(link.Member.Name) is null)
             .Select(link => link.Member);
@@ -188,7 +219,7 @@ internal sealed class SlotTakes(
             ? unheld
             : null;
 
-    /// <summary>Asks the members once.</summary>
+    /// <summary>Runs one round of import requests, and updates the slot states from the replies.</summary>
     private async Task<WorkRound> TakeAsync()
     {
         ClusterView view = views.Current;
@@ -196,7 +227,8 @@ internal sealed class SlotTakes(
         MemberLink[] asked = [.. view.Links.Where(link => isAwaiting || !_met.Contains(link) || IsUntold(link))];
         SlotSet unheld = await AskAsync(view, asked);
         SlotSet settled = unheld & _free;
-        SlotSet awaited = views.Current.States.In(SlotState.Awaited);   // some may have arrived during the round
+        // Read the states again, because some slots may have been transferred during the round.
+        SlotSet awaited = views.Current.States.In(SlotState.Awaited);
         if (IsStarting) _unheld = (_unheld ?? SlotSet.Empty) | (unheld & awaited);
         await views.ChangeAsync(now => WithHolders(now, settled));
         if (!IsAnyUnknown(views.Current)) _known.TrySetResult();
@@ -225,7 +257,11 @@ internal sealed class SlotTakes(
         }
     }
 
-    /// <returns>Awaited slots that no member has.</returns>
+    /// <summary>
+    /// Sends an import request to the given members and to recently removed members, and records which slots each of
+    /// them serves.
+    /// </summary>
+    /// <returns>The importing slots that no member serves.</returns>
     private async Task<SlotSet> AskAsync(ClusterView view, MemberLink[] links)
     {
         if (view.Owned.IsEmpty)
@@ -254,7 +290,7 @@ internal sealed class SlotTakes(
         {
             try
             {
-                // One that leaves does not say its name: it would be given slots again.
+                // A leaving node omits its name, so that members do not migrate slots to it.
                 if (node.IsLeaving) take = take with { Sender = "" };
                 PeerReply reply = await link.AskAsync(RequestOf(take), AnswerTime, CancellationToken.None);
                 if (take.IsStarting) await NameHolderAsync(link.Member, SlotsOf(reply));
@@ -273,14 +309,15 @@ internal sealed class SlotTakes(
             catch (PeerException)
             {
                 if (!await link.AnswersAsync()) break;
-                await views.DelayAsync(Step);   // it may be busy
+                await views.DelayAsync(Step); // The member replies to pings, so it may only be busy.
             }
         }
 
         return new(link.Member.Name, SlotSet.Empty);
     }
 
-    // Callers wait until this node can name a slot's holder, so it does not wait for the other members' answers.
+    // Records the current owner of importing slots as soon as it replies, without waiting for the other members.
+    // Callers are delayed until this node can redirect them.
     private Task NameHolderAsync(Member holder, SlotSet slots) => slots.IsEmpty
         ? Task.CompletedTask
         : views.ChangeAsync(view => view.States.With(
@@ -290,7 +327,9 @@ internal sealed class SlotTakes(
 
     private TimeSpan Since(long began) => node.TimeProvider.GetElapsedTime(began);
 
-    /// <summary>Asks one that is no member any more.</summary>
+    /// <summary>
+    /// Sends an import request, over a temporary connection, to a node that has been removed from the member list.
+    /// </summary>
     private async Task<KeyValuePair<string, SlotSet>> AskAsync(Member stranger, SlotTake take)
     {
         try
@@ -301,7 +340,7 @@ internal sealed class SlotTakes(
         }
         catch (Exception)
         {
-            return new(stranger.Name, SlotSet.Empty);   // whatever it was, it cannot be asked
+            return new(stranger.Name, SlotSet.Empty); // After any failure, treat the node as serving no slots.
         }
     }
 
@@ -309,7 +348,10 @@ internal sealed class SlotTakes(
 
     private static SlotSet SlotsOf(PeerReply reply) => SlotSet.FromBytes(reply.Results[0].Value.Span);
 
-    /// <summary>Holds what no member has, and names the holders of the rest.</summary>
+    /// <summary>
+    /// Returns slot states in which this node serves the <paramref name="free"/> slots, and the other importing slots
+    /// have their current owners recorded.
+    /// </summary>
     private SlotStates WithHolders(ClusterView view, SlotSet free)
     {
         SlotStates after = view.States.With(free & view.States.In(SlotState.Awaited), SlotState.Held);

@@ -5,31 +5,40 @@ using Pinyon.Routing;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Keeps a replica whose place another member has taken, until that one has the entries (R9).</summary>
-/// <param name="views">The cluster.</param>
-/// <param name="sources">The groups.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Retains this node's replicas of slots for which another member has become the replica, until that member has
+/// received the entries. This preserves redundancy during a membership change.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="sources">The groups whose entries are retained.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class SpareReplicas(ViewPublisher views, IReadOnlyList<ISlotSource> sources, NodeContext node)
     : IViewObserver
 {
-    // When c joins, a slot's order "b, a" becomes "b, c, a" or "c, b, a". Until b has brought c everything, the only
-    // second copy is at a. So a keeps it as a spare, and asks b about once a second:
+    // When member c joins, a slot's preference list "b, a" becomes "b, c, a" or "c, b, a". Until b has sent all entries
+    // to c, the only complete second copy is on a. So a retains that copy as a spare replica, and polls b about once
+    // per second:
     //
-    //   b is still bringing entries     a keeps them
-    //   b has finished, or leaves       a drops them
-    //   b is lost, or starts anew       a brings them to the first member that is left, and then drops them
+    //   b is still sending entries      a retains the spare replica
+    //   b has finished or is leaving    a drops it
+    //   b is down or has restarted      a sends it to the first reachable member, and then drops it
     //
-    // A spare gets no more writes, so it never holds the slot. Writes go to c, where their versions and tombstones win
-    // over what a may bring.
+    // A spare replica receives no new writes, so its node never serves the slot. New writes go to c, where their higher
+    // versions and their tombstones win over any entries that a sends later.
 
-    /// <summary>Milliseconds; well within the life of those tombstones.</summary>
+    /// <summary>
+    /// The maximum time that a spare replica is retained, in milliseconds. It is well below the lifetime of the
+    /// tombstones that protect against its stale entries.
+    /// </summary>
     private const long LongestLife = 5 * 60_000;
 
     private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(1);
 
     private readonly WorkLoop _loop = new(views, node.Logger, AnswerTime);
 
-    /// <summary>Replaced with each change of the view. No slot is in two of them.</summary>
+    /// <summary>
+    /// The spare replicas, grouped by previous owner. No slot appears twice. The array is replaced on each view change.
+    /// </summary>
     private volatile Spare[] _spares = [];
 
     void IViewObserver.Changed(ClusterView before, ClusterView after)
@@ -87,7 +96,10 @@ internal sealed class SpareReplicas(ViewPublisher views, IReadOnlyList<ISlotSour
         }
     }
 
-    /// <returns>The slots whose entries are at the members that come first now.</returns>
+    /// <summary>
+    /// Sends the spare replicas of a failed owner's slots to the first reachable member in each slot's preference list.
+    /// </summary>
+    /// <returns>The slots whose entries were delivered completely.</returns>
     private async Task<SlotSet> BringAsync(SlotSet slots)
     {
         ClusterView view = views.Current;
@@ -110,7 +122,7 @@ internal sealed class SpareReplicas(ViewPublisher views, IReadOnlyList<ISlotSour
         Lost,
     }
 
-    /// <summary>Slots that one member owned when they became spare.</summary>
+    /// <summary>A set of slots that had the same owner when this node became their spare replica.</summary>
     private sealed record Spare(MemberLink Owner, SlotSet Slots, long Since)
     {
         public int Restarts { get; } = Owner.Restarts;

@@ -5,10 +5,12 @@ using Pinyon.Observation;
 
 namespace Pinyon.Handoff;
 
-/// <summary>Work in rounds: it begins when it is woken, and pauses longer after each round that got nowhere.</summary>
-/// <param name="views">It ends with them.</param>
-/// <param name="logger">Learns what a round throws; the next one comes later.</param>
-/// <param name="longestPause">The pauses begin with 50 ms, and double up to this.</param>
+/// <summary>
+/// Runs background work on demand, and retries with exponential backoff while the work makes no progress.
+/// </summary>
+/// <param name="views">The loop stops when this publisher is disposed.</param>
+/// <param name="logger">Logs exceptions from the work, which is then retried after a delay.</param>
+/// <param name="longestPause">The maximum retry delay. The delay starts at 50 ms and doubles up to this value.</param>
 internal sealed class WorkLoop(ViewPublisher views, ILogger logger, TimeSpan longestPause)
 {
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(50);
@@ -18,7 +20,10 @@ internal sealed class WorkLoop(ViewPublisher views, ILogger logger, TimeSpan lon
     private bool _isRunning;
     private volatile bool _isWoken;
 
-    /// <summary>Completes when a round has found nothing to do, and nothing has woken it since.</summary>
+    /// <summary>
+    /// A task that completes when the loop is idle: a round has found no work, and <see cref="Wake"/> has not been
+    /// called since that round started.
+    /// </summary>
     public Task WhenIdle
     {
         get
@@ -27,8 +32,10 @@ internal sealed class WorkLoop(ViewPublisher views, ILogger logger, TimeSpan lon
         }
     }
 
-    /// <summary>There may be something to do: begins a round, or ends the pause before the next one.</summary>
-    /// <param name="work">A round, always the same one.</param>
+    /// <summary>
+    /// Starts the loop if it is idle. Otherwise makes it run another round without waiting for the retry delay.
+    /// </summary>
+    /// <param name="work">Runs one round of the work. Every call must pass the same operation.</param>
     public void Wake(Func<Task<WorkRound>> work)
     {
         lock (_lock)
@@ -42,7 +49,7 @@ internal sealed class WorkLoop(ViewPublisher views, ILogger logger, TimeSpan lon
 
     private async Task RunAsync(Func<Task<WorkRound>> work)
     {
-        Activity.Current = null;   // it serves no caller, so its calls belong to no caller's trace
+        Activity.Current = null; // This background loop must not become part of the trace of the request that woke it.
         await Task.Yield();
         TimeSpan pause = ShortestPause;
         while (!views.IsEnded)
@@ -73,7 +80,7 @@ internal sealed class WorkLoop(ViewPublisher views, ILogger logger, TimeSpan lon
         }
         catch (ObjectDisposedException)
         {
-            return WorkRound.Over;   // the node has ended
+            return WorkRound.Over; // The node has shut down.
         }
         catch (Exception fault)
         {

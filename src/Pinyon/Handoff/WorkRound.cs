@@ -1,14 +1,14 @@
 namespace Pinyon.Handoff;
 
-/// <summary>What comes after a round of a <see cref="WorkLoop"/>.</summary>
+/// <summary>The result of one round of a <see cref="WorkLoop"/>, which determines when the next round runs.</summary>
 internal enum WorkRound
 {
-    /// <summary>Nothing, until it is woken.</summary>
+    /// <summary>No work remains. The loop stops until it is woken.</summary>
     Over,
 
-    /// <summary>The next one at once.</summary>
+    /// <summary>The round made progress. The next round starts immediately.</summary>
     Again,
 
-    /// <summary>The next one after a pause: this one got nowhere.</summary>
+    /// <summary>The round made no progress. The next round starts after a backoff delay.</summary>
     Later,
 }

@@ -8,13 +8,16 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Gives a group's further members what their owner has (R9).</summary>
-/// <param name="options">The group.</param>
-/// <param name="entries">What it has here.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="moves">Slots on their way to other members.</param>
-/// <param name="node">This node.</param>
-/// <param name="patience">How long replicas have to take what they are sent.</param>
+/// <summary>
+/// Replicates one group's writes and loads from this node to the slot's replicas, and to the migration target if the
+/// slot is migrating.
+/// </summary>
+/// <param name="options">The group's options.</param>
+/// <param name="entries">Reads the group's entries for replication.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="moves">The running slot migrations.</param>
+/// <param name="node">The shared services of this node.</param>
+/// <param name="patience">How long to wait for a replica to accept a write.</param>
 internal sealed class GroupReplicas(
     GroupOptions options,
     ReplicaEntries entries,
@@ -24,36 +27,43 @@ internal sealed class GroupReplicas(
     TimeSpan patience)
     : IDisposable
 {
-    // A write is acknowledged when all replicas have it that answer in time. Nothing else waits for them:
+    // A write is acknowledged once every replica that replies in time has stored it. Reads and loads never wait for
+    // replicas:
     //
     //   caller        owner                              replica
-    //   set ────────► applied, version 7 ──────────────► 7 is kept
-    //                 a reader now gets it
-    //       ◄──────── acknowledged ◄──────────────────── stored
+    //   set ────────► applies version 7 ───────────────► stores version 7
+    //                 (readers now see it)
+    //       ◄──────── acknowledges ◄──────────────────── confirms
     //
-    //   get ────────► loaded, version 8
-    //       ◄──────── the value
-    //                 8, and what else was loaded ─────► kept, if nothing above it is here
+    //   get ────────► loads version 8
+    //       ◄──────── returns the value
+    //                 sends a batch of loads ──────────► stores version 8, unless it has a higher one
     //
-    // Callers that wait for a load are answered first: a load is no caller's write, and while the owner can be reached
-    // replicas are not read, so no reader can find what a load has replaced. For the same reason a load never goes
-    // above what a replica has: the loader may have read its origin before that was written.
+    // It is safe to answer the callers of a load first. A load is not a caller's write, and replicas are not read while
+    // the owner is reachable, so no reader can see the value that the load replaced. Unlike a write, a load is never
+    // reissued above a replica's higher version, because the loader may have read the origin before that version was
+    // written.
 
-    /// <summary>How long a write waits for a replica that sees another view, if nothing waits for it yet.</summary>
+    /// <summary>
+    /// How long a write is retried on a replica that has a different view before it is queued as a hint. Applies only
+    /// while that replica's hint queue is empty.
+    /// </summary>
     private static readonly TimeSpan AgreementTime = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan AgreementStep = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The calls that bring entries to other members.</summary>
+    /// <summary>Sends this group's entries to other members.</summary>
     public ReplicaCalls Calls { get; } = new(options, entries, views, moves, node, patience);
 
-    /// <summary>How many members keep an entry besides its owner, if there are so many.</summary>
+    /// <summary>
+    /// The configured number of replicas for each entry, not counting the owner. A small cluster may have fewer.
+    /// </summary>
     public int Count => options.ReplicaCount;
 
-    /// <summary>Whether a stand-in loads what it lacks.</summary>
+    /// <summary>Whether the group has a loader, in which case a fallback node loads missing keys.</summary>
     public bool HasLoader => options.HasLoader;
 
-    /// <summary>Keys read at further members because their owner could not be reached.</summary>
+    /// <summary>The number of keys read from a fallback node because their owner was unreachable.</summary>
     public Counter StandInReads { get; } = new();
 
     public ReplicaStatistics Statistics => new()
@@ -63,14 +73,21 @@ internal sealed class GroupReplicas(
         StandInReads = StandInReads.Value,
     };
 
-    /// <summary>Whether other members are to have what a request has written.</summary>
+    /// <summary>
+    /// Returns true if the request's writes may have to be sent to other members: the group has replicas, the request
+    /// is a fallback write, or a migration is running.
+    /// </summary>
     public bool Follow(PeerRequest request) =>
         Count > 0 || request.Header.StandIn > 0 || moves.All is not null;
 
-    /// <summary>Sends on what was applied here; ends when all replicas have it that answer in time.</summary>
-    /// <param name="request">What was done.</param>
+    /// <summary>
+    /// Replicates the writes that a request has applied on this node. Completes when every replica has stored them or
+    /// timed out.
+    /// </summary>
+    /// <param name="request">The request that was applied.</param>
     /// <param name="results">
-    /// What came of it. Where a replica had a higher version, it becomes the new version above that one.
+    /// The request's results. If a replica had a higher version, the write is reissued above that version, and its
+    /// result is updated.
     /// </param>
     public async ValueTask SendAsync(PeerRequest request, PeerResult[] results)
     {
@@ -112,7 +129,7 @@ internal sealed class GroupReplicas(
         }
     }
 
-    /// <summary>Begins to send on what loads have brought together. Nothing waits for it.</summary>
+    /// <summary>Queues the entries of completed loads for replication in the background.</summary>
     public void Begin(IReadOnlyList<Flight> landed)
     {
         if (Count == 0 && moves.All is null) return;
@@ -120,7 +137,7 @@ internal sealed class GroupReplicas(
         Dictionary<MemberLink, List<ReplicaWrite>> writes = [];
         foreach (Flight flight in landed)
         {
-            // What a stand-in loads is its own: the owner may have what was written since.
+            // Entries that this node loaded as a fallback are not replicated, because the owner may have newer writes.
             CacheKey key = flight.Key;
             if (!flight.IsKept) continue;
             BringAlong(new ReplicaWrite(key, flight.Version));
@@ -136,7 +153,9 @@ internal sealed class GroupReplicas(
         foreach ((MemberLink replica, List<ReplicaWrite> loaded) in writes) replica.Replicas.Add(Calls, loaded);
     }
 
-    /// <summary>Begins to send on what this node has taken as a slot's holder from another member that wrote it.
+    /// <summary>
+    /// Queues a write for the slot's replicas and migration target, after this node, as the current owner, has received
+    /// it from another member.
     /// </summary>
     public void PassOn(in ReplicaWrite write)
     {
@@ -147,11 +166,12 @@ internal sealed class GroupReplicas(
         }
     }
 
-    /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
+    /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
     public void Dispose() => Calls.Dispose();
 
-    // Writers still wait while a replica is far behind, so that it misses nothing, and while slots move, which ends
-    // only when nothing is on its way. They do not wait during the slow part of a join.
+    // Queues a write for asynchronous replication, or returns false if the writer must wait. Writers wait while a
+    // replica's hint queue is backed up, so that no hints are dropped. They also wait during an unthrottled migration,
+    // which can finish only when the hint queue is empty.
     private bool TrySendLater(ReplicaWrite write)
     {
         List<MemberLink> replicas = views.Current.OthersOf(write.Key.Slot, Count);
@@ -161,7 +181,7 @@ internal sealed class GroupReplicas(
         return true;
     }
 
-    // What is written while a slot moves goes to its next holder too (SlotGives).
+    // If the slot is migrating, queues the write for the migration target as well (see SlotGives).
     private void BringAlong(in ReplicaWrite write) =>
         moves.NextHolderOf(write.Key.Slot)?.Missed.Add(Calls, [write]);
 
@@ -235,8 +255,10 @@ internal sealed class GroupReplicas(
         return receptions;
     }
 
-    /// <summary>What became of a write at its replicas.</summary>
-    /// <param name="Above">The highest version that one has instead; 0 = none.</param>
-    /// <param name="IsRefused">One sees another view, and is to be asked again.</param>
+    /// <summary>The combined outcome of one write on all of its replicas.</summary>
+    /// <param name="Above">The highest conflicting version that any replica has, or 0 if there is none.</param>
+    /// <param name="IsRefused">
+    /// Whether a replica rejected the write because it has a different view, so the write must be retried.
+    /// </param>
     private readonly record struct Reception(ulong Above, bool IsRefused);
 }

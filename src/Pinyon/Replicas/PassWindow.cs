@@ -4,20 +4,23 @@ using Pinyon.Handoff;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Cuts the keys that a pass has found for one member into calls, and bounds the bytes in flight.</summary>
-/// <param name="send">Sends one call. Does not throw.</param>
-/// <param name="pace">Null for full speed.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Splits the keys that a slot scan finds for one member into batches, and limits the bytes in flight to that member.
+/// </summary>
+/// <param name="send">Sends one batch. Must not throw.</param>
+/// <param name="pace">The migration throttle, or null to send at full speed.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, BackgroundPace? pace, NodeContext node)
 {
-    // Calls fit a lane. Calls of megabytes were several times slower, and their buffers caused full garbage collections
-    // that delayed clients. The window is small, because replies to clients share the lane and the processors. Only a
-    // node that leaves opens it, because it loses what it has not brought in time.
+    // Batches are small enough for the peer connection. Batches of several megabytes were several times slower, and
+    // their buffers caused full garbage collections that delayed clients. The send window is small too, because replies
+    // to clients share the connection and the CPU. Only a leaving node uses a large window, because it loses the
+    // entries that it does not migrate in time.
 
-    /// <summary>Bytes of a call, unless a single entry has more.</summary>
+    /// <summary>The maximum size of a batch in bytes, unless it consists of a single larger entry.</summary>
     private const int CallBytes = 60 << 10;
 
-    /// <summary>What a message needs for an entry besides its key and what is stored.</summary>
+    /// <summary>The message overhead of one entry in bytes, in addition to its key and stored value.</summary>
     private const int ItemBytes = 56;
 
     private const int WindowBytes = 2 * CallBytes;
@@ -29,10 +32,10 @@ internal sealed class PassWindow(Func<ReplicaWrite[], Task> send, BackgroundPace
 
     public void Add(in ReplicaWrite write) => _found.Add(write);
 
-    /// <summary>Sends the calls that are full, and waits while the window is.</summary>
+    /// <summary>Sends all full batches, waiting whenever the send window is full.</summary>
     public Task SendFullAsync() => SendAsync(isLast: false);
 
-    /// <summary>Sends the rest, and waits for all calls.</summary>
+    /// <summary>Sends all remaining entries, and waits for all batches in flight to complete.</summary>
     public async Task FlushAsync()
     {
         await SendAsync(isLast: true);

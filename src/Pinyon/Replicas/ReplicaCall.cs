@@ -7,23 +7,28 @@ using Pinyon.Versions;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Brings entries of a group to one replica, within one deadline (R9).</summary>
-/// <param name="group">The group's name.</param>
-/// <param name="replica">The replica.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// One attempt to replicate entries of a group to one member within a deadline, including the retries for clock
+/// differences and for a busy replica.
+/// </summary>
+/// <param name="group">The name of the cache group.</param>
+/// <param name="replica">The link to the receiving member.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublisher views, NodeContext node)
 {
-    // What is long is sent from where it lies in the store, which lends only so much at once. The replica receives it
-    // where it will stay, which is bounded too. Two owners that lend and wait to be received could wait for each other:
+    // A large value is streamed from pinned store memory, and the store limits how much can be pinned at once. The
+    // replica receives the value directly into its store, which is limited too. Two owners that each pin a value and
+    // wait for the other to receive it could therefore deadlock:
     //
-    //   a lends x ──────────────► b has no room before y is sent
-    //   a has no room before x is sent ◄────────────── b lends y
+    //   a pins x ──────────────────────────────► b has no space until y is sent
+    //   a has no space until x is sent ◄──────── b pins y
     //
-    // So a replica without room says so at once, and the owner takes the loan back and tries again a little later. No
-    // member waits for another one while it lends. Each has pauses of its own, so that two do not go on meeting.
+    // To prevent that, a replica without space replies "busy" immediately, and the owner unpins the value and retries
+    // after a delay. No member waits for another while it holds a pin. The delays differ between members, so that two
+    // of them do not keep colliding.
 
-    /// <summary>The shortest pause before a replica without room for a long value is asked again.</summary>
+    /// <summary>The minimum delay before a large value is sent again to a replica that had no space for it.</summary>
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(5);
 
     private static readonly TimeSpan TombstoneLife = TimeSpan.FromMilliseconds(EntryTimes.TombstoneLife);
@@ -31,23 +36,27 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
     private ulong _clock;
     private ulong _notAfter;
 
-    /// <summary>No caller waits.</summary>
+    /// <summary>Whether the call runs in the background, with no writer waiting for it.</summary>
     public bool IsLate { get; init; }
 
-    /// <summary>Only a member that holds their slots, or awaits them, may take the entries.</summary>
+    /// <summary>Whether the receiver may accept the entries only if it serves or is importing their slots.</summary>
     public bool IsForHolder { get; init; }
 
-    /// <summary>The bytes of the keys and values that were sent so far.</summary>
+    /// <summary>The total size of the keys and values sent so far, in bytes.</summary>
     public long Sent { get; private set; }
 
-    /// <summary>When the replica has to have answered.</summary>
+    /// <summary>The deadline for the replica's reply.</summary>
     public Deadline Until { get; set; }
 
-    /// <summary>Sends entries that are in memory, together.</summary>
-    /// <param name="items">The entries.</param>
-    /// <param name="results">Where to put a result for each; what is not answered stays null.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="PeerException">The replica did not answer in time.</exception>
+    /// <summary>
+    /// Sends a batch of small entries, and resends those that the replica rejects because its clock is ahead.
+    /// </summary>
+    /// <param name="items">The entries to send.</param>
+    /// <param name="results">
+    /// Receives the result of each entry. An element stays null if there was no reply for it.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <exception cref="PeerException">The replica did not reply in time.</exception>
     public async Task AskAsync(
         PeerItem[] items, ArraySegment<PeerResult?> results, CancellationToken cancellationToken)
     {
@@ -66,12 +75,14 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         }
     }
 
-    /// <summary>Sends an entry with a long value.</summary>
-    /// <param name="write">What happened to it.</param>
-    /// <param name="entries">Where it is.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The last result; null: this node had no room to lend it in time.</returns>
-    /// <exception cref="PeerException">The replica did not answer in time.</exception>
+    /// <summary>
+    /// Streams one entry with a large value, and retries until the deadline while the replica has no space.
+    /// </summary>
+    /// <param name="write">The write to replicate.</param>
+    /// <param name="entries">Opens the entry's value in the store.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <returns>The result of the last attempt, or null if this node could not pin the value in time.</returns>
+    /// <exception cref="PeerException">The replica did not reply in time.</exception>
     public async Task<PeerResult?> AskAsync(
         ReplicaWrite write, ReplicaEntries entries, CancellationToken cancellationToken)
     {
@@ -94,15 +105,18 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         }
     }
 
-    /// <summary>One to eight times the shortest one, in an order that is this member's own.</summary>
+    /// <summary>
+    /// Returns a retry delay of one to eight times the minimum. It is derived from this node's name and the attempt
+    /// number, so that members use different sequences.
+    /// </summary>
     private TimeSpan PauseAfter(int refusals)
     {
         ulong order = MemberHash.Of(Encoding.UTF8.GetBytes($"{views.Current.Self.Name}/{refusals}"));
         return ShortestPause * (1 + (order % 8));
     }
 
-    // What no caller waits for may take as long as a slow network needs: if it were given up, it would be sent again
-    // from its start.
+    // A background transfer gets extra time in proportion to its size, to allow for a slow network. After a timeout it
+    // would have to start over.
     private Deadline TimeFor(in PeerItem item) => IsLate
         ? Deadline.After(Until.Remaining + TimeSpan.FromSeconds(item.Length / (double)(4 << 20)), node.TimeProvider)
         : Until;
@@ -110,7 +124,8 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
     private ValueTask<PeerReply> SendAsync(
         PeerItem[] items, Deadline until, CancellationToken cancellationToken)
     {
-        // It takes them however late they come, but not when its tombstones may be gone (R8).
+        // The replica accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
+        // removed keys.
         ulong now = node.Clock.Now;
         _notAfter = HybridClock.Add(Math.Max(now, _clock), TombstoneLife);
         var header = new PeerHeader(views.Current.Ring, now, Final: IsForHolder, _notAfter);
@@ -119,8 +134,9 @@ internal sealed class ReplicaCall(string group, MemberLink replica, ViewPublishe
         return replica.AskAsync(request, until.Remaining, cancellationToken);
     }
 
-    // Late means that the replica's clock is ahead of this node's, perhaps of more than this node follows: what was
-    // late by that clock is sent again, with a limit by it (R5). Late for its version is late for ever.
+    // Returns true if the replica rejected an entry as past its deadline only because the replica's clock is ahead,
+    // possibly by more than this node's clock would follow. The retry computes its deadline from the replica's clock.
+    // An entry that was rejected because of its version is never retried.
     private bool IsToRepeat(in PeerResult result)
     {
         bool isLateByClock = result.Status is PeerStatus.Late && result.Version > _notAfter;

@@ -7,13 +7,16 @@ using Pinyon.Routing;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Calls that bring entries of a group to one replica: for a write that waits, or later (R9).</summary>
-/// <param name="options">The group.</param>
-/// <param name="entries">What it has here.</param>
-/// <param name="views">The cluster.</param>
-/// <param name="moves">Slots on their way to other members.</param>
-/// <param name="node">This node.</param>
-/// <param name="patience">How long a replica has to take what it is sent.</param>
+/// <summary>
+/// Sends one group's entries to other members, for synchronous replication, hinted handoff, resync and slot migration.
+/// It reads each entry's current state at the time of sending.
+/// </summary>
+/// <param name="options">The group's options.</param>
+/// <param name="entries">Reads the group's entries for replication.</param>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="moves">The running slot migrations.</param>
+/// <param name="node">The shared services of this node.</param>
+/// <param name="patience">How long to wait for a replica to accept a batch of loaded entries.</param>
 internal sealed class ReplicaCalls(
     GroupOptions options,
     ReplicaEntries entries,
@@ -23,13 +26,20 @@ internal sealed class ReplicaCalls(
     TimeSpan patience)
     : IReplicaSource, IDisposable
 {
-    /// <summary>How long a replica has to take what it has missed. Nothing waits for it.</summary>
+    /// <summary>
+    /// How long to wait for a member to accept a batch of hints or migrated entries. No writer waits for these calls.
+    /// </summary>
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(3);
 
-    /// <summary>Before a write follows `moved`: during a handoff the two members name each other.</summary>
+    /// <summary>
+    /// The delay before a fallback write follows a <c>moved</c> reply. During an ownership transfer, the source and the
+    /// target redirect to each other.
+    /// </summary>
     private static readonly TimeSpan RedirectPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Bytes of keys and values after which a call is full; one item more is less than what peers accept.
+    /// <summary>
+    /// The size of keys and values, in bytes, at which no more entries are added to a call. Even with one more entry,
+    /// the call stays below the limit that members accept.
     /// </summary>
     private const long FullCall = 4 << 20;
 
@@ -39,22 +49,26 @@ internal sealed class ReplicaCalls(
 
     public string Group => options.Name;
 
-    /// <summary>How many members keep an entry besides its owner.</summary>
+    /// <summary>The number of members, besides the owner, that store each entry of the group.</summary>
     public int Replicas => options.ReplicaCount;
 
-    /// <summary>Entries that replicas have taken, once for each replica.</summary>
+    /// <summary>The number of entries that replicas have accepted, counted once per replica.</summary>
     public Counter Kept { get; } = new();
 
-    /// <summary>Those that a replica did not take.</summary>
+    /// <summary>The number of entries that a replica did not accept, counted once per replica.</summary>
     public Counter Skipped { get; } = new();
 
-    /// <summary>Whether a replica did not answer, had no room, or refused because it sees another view. Busy with a
-    /// version is no miss: the replica has a later write that it made as a stand-in.</summary>
+    /// <summary>
+    /// Returns true if a write must be retried because the replica did not reply, had no space, or has a different
+    /// view. <c>Busy</c> with a version needs no retry: it means that the replica has a newer fallback write.
+    /// </summary>
     public static bool IsMissed(PeerResult? result) =>
         result is null or { Status: PeerStatus.Moved } or { Status: PeerStatus.Busy, Version: 0 };
 
-    /// <summary>The other members that are to have a write. A stand-in owes it to the owner, and while that is down to
-    /// every replica: the owner may never return.</summary>
+    /// <summary>
+    /// Returns the other members that must receive a write. A fallback write goes to the owner and, while the owner is
+    /// down, to every replica, because the owner may never return.
+    /// </summary>
     public List<MemberLink> KeepersOf(ClusterView view, in ReplicaWrite write)
     {
         int slot = write.Key.Slot;
@@ -63,8 +77,8 @@ internal sealed class ReplicaCalls(
         return view.OthersOf(slot, isBehindAll ? Replicas + 1 : Replicas);
     }
 
-    /// <summary>Sends a replica what a caller waits for.</summary>
-    /// <returns>A result for each; null for one that was not answered in time.</returns>
+    /// <summary>Sends writes to a replica while the writer waits.</summary>
+    /// <returns>One result for each write, which is null if there was no reply in time.</returns>
     public Task<PeerResult?[]> AskAsync(MemberLink replica, ReplicaWrite[] writes, Deadline until) =>
         AskAsync(replica, writes, isLate: false, until.Remaining, pace: null, CancellationToken.None);
 
@@ -99,14 +113,15 @@ internal sealed class ReplicaCalls(
     public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime);
 
-    /// <summary>The same for a pass over whole slots, which keeps to the node's rate.</summary>
+    /// <summary>Sends a batch of a slot migration or resync, subject to the node's migration rate limit.</summary>
+    /// <returns>The writes that the member did not accept.</returns>
     public Task<IReadOnlyList<ReplicaWrite>> BringAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, CatchUpTime, node.Handoff);
 
     /// <inheritdoc cref="ReplicaEntries.MayBeProvisional"/>
     public bool MayBeProvisional(in ReplicaWrite write) => entries.MayBeProvisional(write);
 
-    /// <summary>Ends what is being sent, unless a caller waits for it.</summary>
+    /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
     public void Dispose() => _ended.Cancel();
 
     private async Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
@@ -118,7 +133,8 @@ internal sealed class ReplicaCalls(
         }
         catch (Exception fault) when (fault is OperationCanceledException or ObjectDisposedException)
         {
-            return _ended.IsCancellationRequested ? [] : writes;   // the node has ended, or the link
+            // Either the node is shutting down, so nothing is retried, or only the link was closed.
+            return _ended.IsCancellationRequested ? [] : writes;
         }
 
         async Task<ReplicaWrite[]> SendPartAsync(bool isForHolder)
@@ -133,12 +149,14 @@ internal sealed class ReplicaCalls(
         }
     }
 
-    // If true, both members answer for the slot, and the rest has to move at full speed.
+    // Returns true if the migration target already serves the slot. Both members then serve it, so the migration must
+    // finish at full speed.
     private bool HoldsMovingSlot(MemberLink receiver, in ReplicaWrite write, PeerResult? result) =>
         result is { Status: PeerStatus.Stored or PeerStatus.ConditionFailed, Flags: not ReplicaIntake.SlotAwaited }
         && moves.NextHolderOf(write.Key.Slot) == receiver;
 
-    // Avoids a copy when all writes match, which is usual in a pass.
+    // Selects the writes to send to this member. Avoids a copy when all of them match, which is usual during a
+    // migration.
     private ReplicaWrite[] PartOf(IReadOnlyList<ReplicaWrite> writes, MemberLink replica, bool isForHolder)
     {
         Predicate<ReplicaWrite> isSent = write => write.IsForHolder == isForHolder && IsFor(replica, write);
@@ -146,8 +164,9 @@ internal sealed class ReplicaCalls(
         return Array.TrueForAll(all, isSent) ? all : Array.FindAll(all, isSent);
     }
 
-    // The owner may have given the slot away, and end in a moment: the write goes where the slot has gone. If that
-    // member is lost, it goes back to the owner.
+    // Requeues a rejected fallback write for the slot's current owner, and returns true if it did. The original owner
+    // may have migrated the slot and be about to exit, so the write follows the slot. If the new owner is down, the
+    // write goes back to the assigned owner.
     private bool TryFollow(MemberLink asked, in ReplicaWrite write, PeerResult? result)
     {
         if (!write.IsForHolder) return false;
@@ -168,8 +187,12 @@ internal sealed class ReplicaCalls(
         return true;
     }
 
-    /// <param name="holder">The slot's holder; null if it is this node, whose replicas then get the write.</param>
-    /// <param name="write">What this node has written in place of the owner.</param>
+    /// <summary>Queues a fallback write as a hint for the slot's current owner.</summary>
+    /// <param name="holder">
+    /// The link to the slot's current owner. Null if that is this node, in which case the write goes to the slot's
+    /// replicas.
+    /// </param>
+    /// <param name="write">The write that was accepted while the owner was unreachable.</param>
     public void SendToHolder(MemberLink? holder, in ReplicaWrite write)
     {
         List<MemberLink> members = holder is null ? views.Current.OthersOf(write.Key.Slot, Replicas) : [holder];
@@ -177,8 +200,10 @@ internal sealed class ReplicaCalls(
         foreach (MemberLink member in members) member.Missed.Add(this, next);
     }
 
-    /// <summary>Whether a member is to have a key: as its owner, as a replica or as its next holder. Keys of a slot
-    /// that this node no longer keeps are not sent.</summary>
+    /// <summary>
+    /// Returns true if the member should receive the write, as the slot's owner, replica or migration target. Writes to
+    /// slots that this node no longer stores are not sent.
+    /// </summary>
     private bool IsFor(MemberLink replica, in ReplicaWrite write)
     {
         ClusterView view = views.Current;
@@ -189,8 +214,10 @@ internal sealed class ReplicaCalls(
             && (view.LinkToOwner(slot) == replica || KeepersOf(view, write).Contains(replica));
     }
 
-    /// <summary>Asks a replica to take entries, in calls of a few megabytes, and counts what it took.</summary>
-    /// <returns>A result for each; null for one that was not answered in time.</returns>
+    /// <summary>
+    /// Sends entries to a member in calls of a few megabytes each, and updates the replication counters.
+    /// </summary>
+    /// <returns>One result for each write, which is null if there was no reply in time.</returns>
     private async Task<PeerResult?[]> AskAsync(
         MemberLink replica,
         ReplicaWrite[] writes,
@@ -200,7 +227,7 @@ internal sealed class ReplicaCalls(
         CancellationToken cancellationToken)
     {
         var results = new PeerResult?[writes.Length];
-        if (replica.State is LinkState.Down) return results;   // do not read what cannot be sent
+        if (replica.State is LinkState.Down) return results; // Avoid reading entries that cannot be sent.
         var call = new ReplicaCall(options.Name, replica, views, node)
         {
             IsLate = isLate,
@@ -230,7 +257,7 @@ internal sealed class ReplicaCalls(
         }
         catch (PeerException)
         {
-            // What was answered before counts.
+            // The results received before the failure remain valid, and the others stay null.
         }
 
         HandOver(replica, writes, results);
@@ -251,7 +278,10 @@ internal sealed class ReplicaCalls(
         Skipped.Add(skipped);
     }
 
-    /// <summary>An owner is back and has what was written in its place: it is the only one to keep it again.</summary>
+    /// <summary>
+    /// Removes this node's copies of the fallback writes that the returned owner has accepted, unless this node should
+    /// store the slot anyway.
+    /// </summary>
     private void HandOver(MemberLink owner, ReplicaWrite[] writes, PeerResult?[] results)
     {
         ClusterView view = views.Current;
@@ -267,7 +297,10 @@ internal sealed class ReplicaCalls(
         }
     }
 
-    /// <summary>The entries of one call, up to the first long value; none: the next one is long.</summary>
+    /// <summary>
+    /// Reads the entries for one call, stopping at the size limit or before the first large value. Returns an empty
+    /// array if the first value is large.
+    /// </summary>
     private PeerItem[] ReadFrom(ReadOnlySpan<ReplicaWrite> writes)
     {
         var items = new PeerItem[Math.Min(writes.Length, UsualItems)];

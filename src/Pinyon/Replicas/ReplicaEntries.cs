@@ -8,7 +8,10 @@ using Pinyon.Versions;
 
 namespace Pinyon.Replicas;
 
-/// <summary>A group's entries, as an owner sends them and a replica takes them (R2, R8, R9).</summary>
+/// <summary>
+/// Converts between one group's stored entries and replication messages: reads an entry's state on the sender, and
+/// merges it by version on the receiver.
+/// </summary>
 internal sealed class ReplicaEntries(
     EntryReader reader,
     LongReads longReads,
@@ -17,23 +20,25 @@ internal sealed class ReplicaEntries(
     HybridClock clock,
     MonotonicTime time)
 {
-    // An owner sends what it has when it sends, not what a caller wrote: states can arrive twice, late and in any
-    // order, and the highest version is what stays.
+    // Replication is state-based. The owner sends the entry as it is at the time of sending, not the caller's
+    // operation. States can arrive twice, late or out of order, and the highest version wins:
     //
     //   owner                                       replica
     //   x = 1, version 7   ──────────┐
-    //   x = 2, version 9   ──────────┼───────────►  9 is kept
-    //                                └───────────►  7 is not: "I have 9", which is the owner's own
+    //   x = 2, version 9   ──────────┼───────────►  stores version 9
+    //                                └───────────►  rejects version 7 and reports 9, which the owner already has
     //
-    // If the owner has none of that version, another member wrote there, with a clock that is ahead, and would win when
-    // the owner is gone. So the owner gives its entry a version above it, and sends it again.
+    // If the replica reports a version that the owner does not have, another member with a faster clock wrote it, and
+    // that version would win after a failover. The owner therefore reissues its entry with a higher version, and sends
+    // it again.
     //
-    // A tombstone that goes early raises a floor, which refuses all older entries, also those that were never removed
-    // (R8). So an entry carries the clock at which its holder still had it. It passes a floor below that clock: no
-    // removal of the holder before then was of this key. If the floor is higher, the entry is read and sent again.
+    // A tombstone that is dropped early raises the tombstone watermark, which rejects all older entries, including
+    // those that were never removed. So each entry carries the clock at which the sender still had it, and passes any
+    // watermark below that clock, because none of the sender's earlier removals can have been for this key. If the
+    // watermark is higher, the sender reads the entry again and resends it.
 
-    /// <summary>What a replica must have of a key: what is here, or the knowledge that nothing is.</summary>
-    /// <returns>False if the value is long, and has to be opened.</returns>
+    /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
+    /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
     {
         ulong knownUntil = KnownUntil(write);
@@ -45,8 +50,11 @@ internal sealed class ReplicaEntries(
         return info.Length <= PeerResult.LongestInMemory;
     }
 
-    /// <summary>Same, with a value that is read where it lies; waits while too many others are.</summary>
-    /// <returns>Null: there was no room in time.</returns>
+    /// <summary>
+    /// Reads the state of a key with a large value for replication, as a stream over pinned store memory. Waits while
+    /// too much memory is pinned.
+    /// </summary>
+    /// <returns>The item to send, or null if the value could not be pinned in time.</returns>
     public async ValueTask<PeerItem?> OpenAsync(
         ReplicaWrite write, TimeSpan patience, CancellationToken cancellationToken)
     {
@@ -61,17 +69,21 @@ internal sealed class ReplicaEntries(
         return NothingOf(write);
     }
 
-    /// <summary>Issues what is here anew, above a version that a replica has (R2).</summary>
-    /// <param name="write">What was sent.</param>
-    /// <param name="above">What the replica has.</param>
-    /// <param name="was">The version that it had: the one of the write, unless another one came after it.</param>
+    /// <summary>
+    /// Assigns a key's current state a new version that is higher than a conflicting version on a replica.
+    /// </summary>
+    /// <param name="write">The write that the replica rejected.</param>
+    /// <param name="above">The conflicting version that the replica has.</param>
+    /// <param name="was">
+    /// The key's previous version, which is that of the write unless a later write has replaced it.
+    /// </param>
     /// <returns>
-    /// The new version. 0 if what is here is above it already; or if the replica's version is more than a day ahead,
-    /// which no member follows.
+    /// The new version. 0 if the local version is already higher, or if the replica's version is more than a day ahead,
+    /// which no member's clock follows.
     /// </returns>
     public ulong Reissue(in ReplicaWrite write, ulong above, out ulong was)
     {
-        // Issued first: a clear that comes from here on is above it.
+        // Issue the version before reading the entry, so that any clear from now on has a higher version.
         was = write.Version;
         clock.Observe(above);
         if (!clock.IsCredible(above)) return 0;
@@ -86,7 +98,8 @@ internal sealed class ReplicaEntries(
 
         EntryLook look = reader.Peek(write.Key, out KeptEntry kept);
         was = look.Version;
-        bool isRefused = was == write.Version || was < above;   // else what came after the write is above it already
+        // Otherwise a later write is already above the replica's version.
+        bool isRefused = was == write.Version || was < above;
         return look.State is not EntryState.Absent && isRefused
             && writer.Expire(
                 write.Key,
@@ -96,16 +109,21 @@ internal sealed class ReplicaEntries(
             : 0;
     }
 
-    /// <summary>Takes what an owner sent, unless what is here wins.</summary>
+    /// <summary>Applies a replicated entry or removal, unless this node has a higher version.</summary>
     /// <remarks>
-    /// A version more than a day ahead is refused, as the clock refuses such a reading: every later write of the key
-    /// would have to be issued above it, and would take this node's clock there.
+    /// A version that is more than a day ahead is rejected, just as the clock rejects such a reading. Every later write
+    /// of the key would need a higher version, and would move this node's clock that far ahead.
     /// </remarks>
-    /// <param name="item">The key and its state.</param>
-    /// <param name="notAfter">A clock past which it is not taken.</param>
-    /// <param name="received">The value, if it was received in the store.</param>
-    /// <param name="isNews">Whether something is different here now.</param>
-    /// <returns>Stored; condition failed, with the version that wins; late; or busy: it should come again.</returns>
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="notAfter">The clock value after which the item is rejected.</param>
+    /// <param name="received">
+    /// The uncommitted entry that holds the value, if the value was received directly into the store.
+    /// </param>
+    /// <param name="isNews">Set to true if the item changed this node's state.</param>
+    /// <returns>
+    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>Late</c>; or
+    /// <c>Busy</c> if the sender should retry.
+    /// </returns>
     public PeerResult Take(in PeerItem item, ulong notAfter, EntryDraft? received, out bool isNews)
     {
         PeerState state = item.State!;
@@ -116,7 +134,8 @@ internal sealed class ReplicaEntries(
             return new PeerResult(PeerStatus.Late, Version: now);
         }
 
-        // A removal is news only once: two members that both hold a slot would send it back and forth.
+        // A removal counts as a change only once. Otherwise two members that both serve a slot would forward it to each
+        // other forever.
         bool mayBeNew = state.IsRemoved && item.TimeToLive > 0 && state.Version > writer.FloorOf(item.Key);
         WriteResult result = state.IsRemoved ? Remove(item, state) : Write(item, state, received);
         isNews = result.Status is WriteStatus.Stored or WriteStatus.Removed
@@ -131,20 +150,26 @@ internal sealed class ReplicaEntries(
         };
     }
 
-    /// <summary>Forgets a write of this node, unless another one came after it.</summary>
+    /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
     public void Forget(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, Expected: write.Version));
 
-    /// <summary>Whether the entry of this version was loaded in place of its owner, or is gone.</summary>
+    /// <summary>
+    /// Returns true if the write's entry is provisional, meaning that it was loaded by a fallback node, or if the entry
+    /// no longer exists.
+    /// </summary>
     public bool MayBeProvisional(in ReplicaWrite write)
     {
         ulong version = reader.Peek(write.Key, out KeptEntry kept).Version;
         return version == 0 || (version == write.Version && kept.IsProvisional);
     }
 
-    /// <summary>Lets a load in place of the owner lose against what it did not see, although its version is higher
-    /// (R3): forgets it if it is here, and refuses it if it arrives.</summary>
-    /// <returns>Whether the item is to be merged.</returns>
+    /// <summary>
+    /// Makes a provisional entry, loaded by a fallback node, lose against regular entries even if its version is
+    /// higher. A local provisional entry is removed, and an incoming one is rejected if this node has a regular entry
+    /// or tombstone.
+    /// </summary>
+    /// <returns>True if the item should be applied.</returns>
     public bool SettleProvisional(in PeerItem item)
     {
         ulong version = reader.Peek(item.Key, out KeptEntry kept).Version;
@@ -153,19 +178,21 @@ internal sealed class ReplicaEntries(
         return true;
     }
 
-    // An entry that is dropped or evicted before it is sent goes as a removal. That must remove what is older at the
-    // member, and not the same entry, which may have arrived by another way.
+    // Creates the removal that is sent for a missing entry. If the entry was only dropped or evicted, the removal gets
+    // the preceding version. It then removes older values on the receiver, but not this same entry, which may have
+    // arrived by another route.
     private static PeerItem NothingOf(in ReplicaWrite write) =>
         new(write.Key, TimeToLive: write.IsRemoval ? EntryTimes.TombstoneLife : 0)
         {
             State = new PeerState(write.IsRemoval ? write.Version : write.Version - 1) { IsRemoved = true },
         };
 
-    // A stand-in does not know what the owner has removed.
+    // Returns the clock up to which the key is known not to have been removed. That is 0 for a fallback write, because
+    // a fallback node does not know the owner's removals.
     private ulong KnownUntil(in ReplicaWrite write) => write.IsInstead ? 0 : clock.Now;
 
-    // An entry that was cleared does not count. Nor does a provisional load that came after a stand-in's write was
-    // gone: it would yield to the value that this write has replaced.
+    // Returns true if the stored entry may be replicated. A cleared entry may not. Nor may a provisional load that took
+    // the place of a lost fallback write, because it would lose against the value that the write replaced.
     private bool Counts(in ReplicaWrite write, in EntryInfo info, byte[] stored)
     {
         EntryPrefix prefix = info.Mark ? EntryPrefix.Read(stored) : default;
@@ -176,7 +203,8 @@ internal sealed class ReplicaEntries(
     private PeerItem ItemOf(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
     {
         EntryPrefix prefix = info.Mark ? EntryPrefix.Read(stored) : default;
-        long now = info.Mark || info.ExpiresAt != 0 ? time.Now : 0;   // most entries never expire
+        // Avoid reading the clock for entries that never expire, which are the majority.
+        long now = info.Mark || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.Mark ? prefix.Length : 0);
         return new PeerItem(write.Key, value, info.Flags, EntryTimes.Remaining(expiresAt, now), Expected: knownUntil)
@@ -193,7 +221,9 @@ internal sealed class ReplicaEntries(
         };
     }
 
-    /// <summary>What stands in front of a value that an owner sent.</summary>
+    /// <summary>
+    /// Builds the entry prefix (flags, refresh time, expiration and tags) that is stored before a replicated value.
+    /// </summary>
     public EntryPrefix PrefixOf(in PeerItem item) => new()
     {
         IsAbsent = item.State!.IsAbsent,
@@ -221,7 +251,7 @@ internal sealed class ReplicaEntries(
             item.Expected), received);
         if (result.Status is WriteStatus.TooLarge)
         {
-            // What it replaces at the owner must not be found here.
+            // The new value does not fit, so remove the old value, which is now stale.
             writer.Remove(item.Key, new WriteOptions(state.Version, When: Condition.IfNewer));
         }
 
@@ -238,7 +268,8 @@ internal sealed class ReplicaEntries(
     private bool IsBehindFloor(in PeerItem item, ulong refusedBy) =>
         item.Expected != 0 && refusedBy >= item.Expected && refusedBy == writer.FloorOf(item.Key);
 
-    // The same entry may arrive twice; a removal with its version is another matter, and wins.
+    // Returns true if this node already has the same entry, which can arrive twice. A tombstone with the same version
+    // does not match, and wins over the entry.
     private bool HasVersion(in PeerItem item, PeerState state, ulong current) =>
         current == state.Version && reader.Peek(item.Key, out _).Version == state.Version;
 }

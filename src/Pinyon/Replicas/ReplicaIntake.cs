@@ -6,32 +6,43 @@ using Pinyon.Store;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Decides what this member takes of what others bring it (R7, R9).</summary>
-/// <param name="entries">A group's entries.</param>
-/// <param name="floors">What does not count any more.</param>
-/// <param name="replicas">Where they are sent on to.</param>
-/// <param name="views">The cluster.</param>
+/// <summary>
+/// Handles the entries that other members replicate or migrate to this node: decides whether to accept each one,
+/// applies it, and forwards it if necessary.
+/// </summary>
+/// <param name="entries">Applies replicated entries to the group's store.</param>
+/// <param name="floors">The group's invalidation watermarks.</param>
+/// <param name="replicas">Forwards accepted entries to other members.</param>
+/// <param name="views">Publishes the cluster view.</param>
 internal sealed class ReplicaIntake(
     ReplicaEntries entries, EntryFloors floors, GroupReplicas replicas, ViewPublisher views)
 {
-    // Versions say what is newer, also where members change: with a slot comes the clock of the member that gives it,
-    // and the next holder issues above it. So only three things are refused:
+    // Versions decide which entry is newer, even across membership changes: a slot is transferred together with the
+    // source's clock, and the new owner issues higher versions. So an entry is refused in only three cases:
     //
-    //   a slot that this node neither holds nor keeps,     the sender sees another view, or this node has yet to see it
-    //   nor stands in for, and that no member that leaves
-    //   may bring it
-    //   a slot with leftovers of an earlier time           until they are swept: their floor would hide what comes
-    //   a stand-in's write for the holder, if this node    it would end here, and the holder would never have it
-    //   neither holds nor awaits the slot
+    // 1. This node is not the slot's owner, replica or fallback node, and no leaving member may be migrating the slot
+    //    here. The sender has a different view, or this node has not received the view change yet.
+    // 2. The slot still has invalidated entries from an earlier period. Until they are swept, their watermark would
+    //    also invalidate the incoming entries.
+    // 3. The entry is a fallback write for the current owner, and this node neither serves nor is importing the slot.
+    //    The write would stop here and never reach the owner.
 
-    /// <summary>In the flags of a result: this node does not answer for the slot yet. So a stand-in may have to, and
-    /// keeps what it has sent.</summary>
+    /// <summary>
+    /// A result flag that means that this node is still importing the slot. The sender may have to keep serving as the
+    /// fallback node, so it retains the entry.
+    /// </summary>
     public const uint SlotAwaited = 1;
 
-    /// <returns>Stored, or what is here wins; late; moved, or busy: it may come again.</returns>
-    /// <param name="request">What it came with.</param>
-    /// <param name="item">The entry.</param>
-    /// <param name="received">Its value, if it was received in the store.</param>
+    /// <summary>Applies one entry that another member has replicated or migrated to this node.</summary>
+    /// <param name="request">The request that contains the entry.</param>
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="received">
+    /// The uncommitted entry that holds the value, if the value was received directly into the store.
+    /// </param>
+    /// <returns>
+    /// <c>Stored</c>; <c>ConditionFailed</c> if this node has a higher version; <c>TooLarge</c>; <c>Late</c>; or
+    /// <c>Moved</c> or <c>Busy</c> if the sender should retry.
+    /// </returns>
     public PeerResult Take(PeerRequest request, in PeerItem item, EntryDraft? received)
     {
         ClusterView view = views.Current;
@@ -42,25 +53,29 @@ internal sealed class ReplicaIntake(
         uint flags = view.States[slot] is SlotState.Awaited ? SlotAwaited : 0;
         if (replicas.HasLoader && !entries.SettleProvisional(item)) return new(PeerStatus.Stored, Flags: flags);
 
-        // If this node holds the slot, it has made removals that the sender cannot know.
+        // If this node serves the slot, it may have made removals that the sender does not know of, so the entry must
+        // not bypass the tombstone watermark.
         PeerResult result = view.IsMine(slot)
             ? entries.Take(item with { Expected = 0 }, request.Header.NotAfter, received, out bool isNews)
             : entries.Take(item, request.Header.NotAfter, received, out isNews);
         if (isNews) Forward(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
         if (IsForHolder(request) && !Takes(request, views.Current, slot))
         {
-            return new PeerResult(PeerStatus.Moved, Owner: views.Current.HolderOf(slot));   // given just now
+            // The slot was migrated while the entry was being applied.
+            return new PeerResult(PeerStatus.Moved, Owner: views.Current.HolderOf(slot));
         }
 
-        // What this node wrote in the owner's place is on its way there. An owner that learned of a higher version here
-        // first would issue what it has above it (R2), so this is no failed condition.
+        // If the higher local version is a fallback write that is still on its way to the owner, reply Busy instead of
+        // reporting a conflict. On a conflict, the owner would reissue its older value above that version and undo the
+        // fallback write.
         bool isInstead = result.Status is PeerStatus.ConditionFailed && !view.IsMine(slot)
             && view.LinkToOwner(slot) is { } owner && result.Version <= owner.LastInstead;
         if (isInstead) return new PeerResult(PeerStatus.Busy, Version: result.Version);
         return result with { Flags = flags };
     }
 
-    // A stand-in's write for a slot that this node awaits goes to the holder too: the slot may never arrive here.
+    // Forwards an accepted entry. If this node serves the slot, the entry goes to its replicas. A fallback write for an
+    // importing slot goes to the current owner too, because the import may never complete.
     private void Forward(PeerRequest request, ClusterView view, in ReplicaWrite write)
     {
         if (view.IsMine(write.Key.Slot))
@@ -73,8 +88,9 @@ internal sealed class ReplicaIntake(
         }
     }
 
-    // A member that sees this node as a new replica is refused until this node sees that too: the change hides what is
-    // here of the slot, and the member would not bring it again.
+    // Returns true if this node accepts entries for the slot. Entries for a new replica are refused until this node has
+    // the new view too, because the view change invalidates the slot's local entries, and the sender would not send
+    // them again.
     private bool Takes(PeerRequest request, ClusterView view, int slot) => IsForHolder(request)
         ? view.States[slot] is SlotState.Held or SlotState.Awaited
         : view.Keeps(slot, replicas.Count) || view.IsBroughtBack(slot) || view.IsNext(slot)

@@ -6,21 +6,28 @@ using Pinyon.Store;
 
 namespace Pinyon.Replicas;
 
-/// <summary>Brings all entries of some slots to their next holders, in one pass over a group's store.</summary>
-/// <param name="store">The group's entries.</param>
-/// <param name="floors">What does not count any more.</param>
-/// <param name="calls">How they are sent.</param>
-/// <param name="node">This node.</param>
+/// <summary>
+/// Streams all of one group's entries in a set of slots to other members, in a single scan of the group's store. Used
+/// for slot migration and replica resync.
+/// </summary>
+/// <param name="store">The group's store.</param>
+/// <param name="floors">The group's invalidation watermarks.</param>
+/// <param name="calls">Sends the batches of entries.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCalls calls, NodeContext node) : ISlotSource
 {
-    // Keys are collected for each member and sent in calls (PassWindow), each with what the entry is at that moment.
+    // The scan collects keys for each target member, and a PassWindow sends them in batches. Each entry is read when
+    // its batch is sent, so the target receives the latest state.
     //
-    // The keys that are read most go first: if time runs out, they are there.
+    // The most frequently read keys are sent first, so that they survive even if the migration times out.
 
     private const int KeysPerStep = 512;
     private const int MostHottest = 4_096;
 
-    /// <summary>How often a member is asked again that has no room, or has yet to see the change.</summary>
+    /// <summary>
+    /// The maximum number of attempts to send a batch to a member that has no space or has not received the view change
+    /// yet.
+    /// </summary>
     private const int MostTries = 50;
 
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(100);
@@ -56,13 +63,14 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         ulong position = 0;
         do
         {
-            await Task.Yield();   // not on the thread of a lane, where replies to clients would wait
+            await Task.Yield(); // Do not scan on a peer connection's thread, where that would delay replies to clients.
             position = store.Scan(position, KeysPerStep, node.Time.Now, ref found, ref found);
             await Task.WhenAll(windows.Values.Select(static window => window.SendFullAsync()));
         }
         while (position != 0 && moves.All.Any(move => move.IsWhole));
 
-        // A member may be back before the other groups have ended.
+        // Mark an incomplete scan as aborted, because the target may become reachable again before the other groups
+        // finish.
         foreach (SlotMove move in moves.All.Where(_ => position != 0)) move.IsCutShort = true;
         await Task.WhenAll(windows.Values.Select(static window => window.FlushAsync()));
     }
@@ -79,7 +87,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
     private async Task BringAsync(SlotMove move, ReplicaWrite[] all, SlotMoves moves)
     {
-        await Task.Yield();   // so that it is read and sent while the next keys are collected
+        await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
         IReadOnlyList<ReplicaWrite> writes = move.IsInstead ? OwedTo(move.To, all) : all;
         for (int i = 0; i < MostTries && move.To.CanTake; i++)
         {
@@ -90,7 +98,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
                 return;
             }
 
-            if (move.IsDeferred) break;   // the member has refused an earlier call to the end
+            // Do not retry, because an earlier batch to this member has already failed all of its attempts.
+            if (move.IsDeferred) break;
             await Task.Delay(RetryAfter, node.TimeProvider);
         }
 
@@ -98,7 +107,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         move.To.Missed.Add(calls, writes);
     }
 
-    // Older entries are a replica's, and the owner may have removed them since.
+    // Selects the writes that must be returned to the owner. Entries below the resync's minimum version are only
+    // replicas, and the owner may have removed them since.
     private ReplicaWrite[] OwedTo(MemberLink owner, ReplicaWrite[] all)
     {
         ulong since = owner.Missed.OwedSince(calls);
@@ -108,7 +118,7 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
             .Select(write => write with { IsInstead = true, IsForHolder = forHolder.Contains(write.Key.Slot) })];
     }
 
-    /// <summary>Wants no entry, and counts them.</summary>
+    /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
     private sealed class Count(SlotSet slots) : IEntryFilter, IScanSink
     {
         public long Entries { get; private set; }
@@ -124,7 +134,9 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
         }
     }
 
-    /// <summary>What a step of the pass has found.</summary>
+    /// <summary>
+    /// A scan filter and sink that adds each key of a migrating slot to the send window of the slot's target.
+    /// </summary>
     private sealed class Found(SlotMoves moves, Dictionary<MemberLink, PassWindow> windows, ReplicaCalls calls)
         : IEntryFilter, IScanSink
     {
@@ -144,7 +156,8 @@ internal sealed class SlotPass(EntryStore store, EntryFloors floors, ReplicaCall
 
         public void Add(in ReplicaWrite write, bool hasPrefix)
         {
-            // A stand-in's load is not owed. If it expired on its way, it would be sent as a removal of the key.
+            // Skip entries that this node loaded as a fallback; only writes go back to the owner as hints. A loaded
+            // entry could expire before it is sent, and the owner would then receive a delete for the key.
             if (_isOwed && hasPrefix && calls.MayBeProvisional(write)) return;
             if (moves.NextHolderOf(write.Key.Slot) is { } next) windows[next].Add(write);
         }
