@@ -61,8 +61,10 @@ seconds_of() {   # of the first or last line of some logs with a text: head or t
 }
 speed() {   # logs of the nodes that have given slots
     local took entries
-    took=$(awk "BEGIN { print $(seconds_of tail ' now: ' "$@") - $(seconds_of head Bringing "$@") }")
-    entries=$(grep -ho ' now: [0-9,]*' "$@" | tr -d , | awk '{ sum += $2 } END { print sum }')
+    took=$(awk "BEGIN { print $(seconds_of tail 'Finished migrating\|Resynced' "$@") \
+        - $(seconds_of head Migrating "$@") }")
+    entries=$(grep -h 'Finished migrating\|Resynced' "$@" | grep -o '[0-9][0-9,]* entries' | tr -d , |
+        awk '{ sum += $1 } END { print sum }')
     awk "BEGIN { printf \"moved     %d entries in %.2f s: %d a second, %d MB/s\n\", \
         $entries, $took, $entries / $took, $entries * $VALUE_SIZE / $took / 1e6 }"
 }

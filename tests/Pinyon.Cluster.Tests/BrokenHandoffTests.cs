@@ -29,11 +29,11 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
         await FillAsync(cluster);
 
         Signals.SendTerminate(giver.Process.Id);
-        await giver.Process.LineAsync("Bringing", Cancellation);
+        await giver.Process.LineAsync("Migrating", Cancellation);
         Signals.SendKill(giver.Process.Id);
         await giver.Process.ExitAsync(Cancellation);
 
-        giver.Process.Output.ShouldNotContain("of this node now", customMessage: "it was killed too late");
+        giver.Process.Output.ShouldNotContain("Finished migrating to", customMessage: "it was killed too late");
         await ShouldHaveAllAsync(cluster, cluster.Nodes.Take(2), "at once");
         await Task.WhenAll(cluster.Nodes.Take(2).Select(node => cluster.SeesAsync(node, 2)));
         await ShouldHaveAllAsync(cluster, cluster.Nodes.Take(2), "when all agree that it is dead");
@@ -55,7 +55,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
         await taker.Process.ExitAsync(Cancellation);
 
         givers.ShouldAllBe(
-            giver => !giver.Process.Output.Contains($"{taker.Name} has"), "it was killed too late");
+            giver => !giver.Process.Output.Contains($"Finished migrating to {taker.Name}"), "it was killed too late");
         await ShouldHaveAllAsync(cluster, givers, "at once");
         await Task.WhenAll(givers.Select(node => cluster.SeesAsync(node, 2)));
         await ShouldHaveAllAsync(cluster, givers, "when all agree that it is dead");
@@ -75,7 +75,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
 
         output.WriteLine($"It ended after {TimeProvider.System.GetElapsedTime(start).TotalSeconds:0.0} s");
         exit.ShouldBe(0, leaving.Output);
-        string said = await leaving.LineAsync("The time to hand over has ended", Cancellation);
+        string said = await leaving.LineAsync("Slot migration timed out", Cancellation);
         output.WriteLine(said);
         TimeProvider.System.GetElapsedTime(start).ShouldBeLessThan(TimeSpan.FromSeconds(10));
         await cluster.SeesAsync(cluster.Nodes[0], 1);

@@ -55,7 +55,7 @@ public sealed class HostsTests(ITestOutputHelper output)
         report.Failed.ShouldBeEmpty();
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
         string[] gone = [.. cluster.Nodes.SelectMany(node => node.Process.Output.Split('\n'))
-            .Where(line => line.Contains("Gone:"))];
+            .Where(line => line.Contains("Members left or failed:"))];
         gone.ShouldBeEmpty();
     }
 

@@ -33,7 +33,7 @@ public sealed class WithoutSecretTests : IDisposable
         await cluster.Nodes[1].StartAsync(
             "--memory", "64MB", "--peer-secret-file", _secret, "--join", cluster.Nodes[0].Peer);
 
-        (await cluster.Nodes[1].Process.LineAsync("No member answers", cancellation)).ShouldContain("the same secret");
+        (await cluster.Nodes[1].Process.LineAsync("No member replied", cancellation)).ShouldContain("the same secret");
     }
 
     public void Dispose() => File.Delete(_secret);

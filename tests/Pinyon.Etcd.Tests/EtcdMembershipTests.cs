@@ -96,7 +96,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","instance":"7"}""");
 
         await ended.Task.WaitAsync(Patience, Cancellation);
-        (await _members.Log.WaitForAsync("Another node named 'a' answers")).ShouldContain("rival.test:7946");
+        (await _members.Log.WaitForAsync("Another node named 'a' is running")).ShouldContain("rival.test:7946");
     }
 
     protected override async Task<IMembership> StartAsync(params Member[] members)

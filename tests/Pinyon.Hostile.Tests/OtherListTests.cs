@@ -15,8 +15,9 @@ public sealed class OtherListTests
         using var client = new HttpClient();
 
         // Only the odd one has clients: it learns of the others' ring from their answers.
+        const string Warning = "Other nodes have been using a different member list for more than 10 s";
         Task said = Task.WhenAll(
-            one.Process.LineAsync(Sentence, cancellation), two.Process.LineAsync(Sentence, cancellation));
+            one.Process.LineAsync(Warning, cancellation), two.Process.LineAsync(Warning, cancellation));
         for (int i = 0; !said.IsCompleted; i++)
         {
             await client.GetAsync(new Uri(one.Http, $"key-{i}"), cancellation);

@@ -32,7 +32,7 @@ public sealed class UpkeepTests : IAsyncDisposable
         FailFor(ticks: 3);
         FailFor(ticks: 2);
 
-        _log.Events.Count(name => name.EndsWith(" UpkeepFailed", StringComparison.Ordinal)).ShouldBe(2);
+        _log.Events.Count(name => name.EndsWith(" MaintenanceFailed", StringComparison.Ordinal)).ShouldBe(2);
     }
 
     [Fact]

@@ -60,7 +60,7 @@ internal static partial class NodeLog
     public static partial void SlotsLeaving(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "Migrated {Slots} slots to {Member}: {Entries:N0} entries, {Bytes:N0} bytes.")]
+        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
     public static partial void SlotsGiven(ILogger logger, int slots, string member, long entries, long bytes);
 
     [LoggerMessage(20, LogLevel.Information,

@@ -116,7 +116,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
             await _processes[i].LineAsync("Application started", Token);
         }
 
-        for (int i = 0; i < 2; i++) await _processes[i].LineAsync($"{_ports[1 - i]} answers", Token);
+        for (int i = 0; i < 2; i++) await _processes[i].LineAsync($"{_ports[1 - i]} is reachable", Token);
     }
 
     private string UrlOf(int instance) => $"http://127.0.0.1:{_ports[2 + (instance % 2)]}";

@@ -29,7 +29,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         RunningProcess first = application.Start(terminals[0]);
         await first.LineAsync("Application started", Token);
         await application.Start(terminals[1]).LineAsync("Application started", Token);
-        await first.LineAsync("slots of this node now", Token);
+        await first.LineAsync("Finished migrating to", Token);
 
         string[] answers = (await application.RunAsync($"exec 2>/dev/null\n{scripts[1]}")).Split('\n');
 

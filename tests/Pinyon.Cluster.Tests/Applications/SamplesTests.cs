@@ -44,7 +44,7 @@ public sealed class SamplesTests : IDisposable
     {
         (string a, string b) = (NewUrl(), NewUrl());
         await using RunningProcess first = await ShopAsync(a, "Prices"), second = await ShopAsync(b, "Prices");
-        await first.LineAsync("slots of this node now", Token);
+        await first.LineAsync("Finished migrating to", Token);
 
         await ShouldShowAsync("null", first, a, b);
         (await _client.PutAsync($"{b}/prices/1/3.99", null, Token)).EnsureSuccessStatusCode();

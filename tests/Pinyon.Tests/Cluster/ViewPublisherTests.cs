@@ -195,7 +195,7 @@ public sealed class ViewPublisherTests
         world.Source.NextIsNull = true;
         await world.SetAsync(PublisherWorld.MembersOf("ab"));
         world.Views.MembershipFault.ShouldNotBeNull().Message
-            .ShouldBe("The source of members returned null from WatchAsync.");
+            .ShouldBe("The membership provider returned null from WatchAsync.");
         world.Names.ShouldBe("abc");
 
         await world.PassAsync(TimeSpan.FromSeconds(1.1));

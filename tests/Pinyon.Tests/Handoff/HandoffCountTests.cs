@@ -24,8 +24,8 @@ public sealed class HandoffCountTests
         await cluster.PassAsync(10_000);
 
         int entries = keys.Count(key => cluster['a'].OwnerOf(key).Name == "b");
-        cluster.Log.Texts.Where(text => text.StartsWith("b has ", StringComparison.Ordinal))
-            .ShouldHaveSingleItem().ShouldContain($": {entries} entries");
+        cluster.Log.Texts.Where(text => text.StartsWith("Finished migrating to b: ", StringComparison.Ordinal))
+            .ShouldHaveSingleItem().ShouldContain($", {entries} entries");
     });
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class HandoffCountTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster['a'].LeaveAsync(limit.Token));
 
             long all = cluster.On('a').Statistics.Store.Entries;
-            cluster.Log.Texts.ShouldContain(text => text.Contains($"{all:N0} of their {all:N0} entries"));
+            cluster.Log.Texts.ShouldContain(text => text.Contains($"{all:N0} of {all:N0} entries"));
         });
 
     [Fact]

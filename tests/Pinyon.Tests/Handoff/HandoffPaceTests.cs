@@ -31,7 +31,7 @@ public sealed class HandoffPaceTests
 
             cluster['c'].Statistics.Handoff.SlotsLeaving.ShouldBePositive();
             cluster['c'].Statistics.Handoff.Bytes.ShouldBePositive();
-            cluster.Log.Texts.ShouldContain(line => line.Contains("Still bringing slots"));
+            cluster.Log.Texts.ShouldContain(line => line.Contains("Slot migration is in progress"));
             await leave;
             (cluster.Time.Elapsed - start).TotalSeconds.ShouldBe(10, tolerance: 0.5);
             foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
@@ -231,10 +231,10 @@ public sealed class HandoffPaceTests
 
             await cluster.PassAsync(30_000);
 
-            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("Entries here"))];
+            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("This node stores"))];
             lines[..^1].Length.ShouldBeInRange(2, 3);
-            lines[..^1].ShouldAllBe(line => line.Contains("Still waiting for"));
-            lines[^1].ShouldBe("This node has all its slots now. Entries here: 10,000.");
+            lines[..^1].ShouldAllBe(line => line.Contains("Still importing"));
+            lines[^1].ShouldBe("Finished importing slots. This node stores 10,000 entries.");
         });
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class MemberTests
     [Fact]
     public void Member_NameWithAReplacementCharacter_IsRefusedForThat() =>
         Should.Throw<ArgumentException>(() => new Member("rack \ufffd", "host:1"))
-            .Message.ShouldStartWith("A name must not contain U+FFFD");
+            .Message.ShouldStartWith("A member name must not contain U+FFFD");
 
     [Fact]
     public void Snapshot_OfMembersInAnyOrder_SortsThemByName()

@@ -7,7 +7,8 @@ namespace Pinyon.Tests.Observation;
 /// <summary>What a node logs of its members.</summary>
 public sealed class NodeLogTests
 {
-    private const string Unanswered = "Calls to other members that brought no answer";
+    private const string Unanswered =
+        "calls to other members failed or timed out. Check those members and the network.";
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -28,7 +29,7 @@ public sealed class NodeLogTests
 
         log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
         log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 ")
-            && text.EndsWith(". The next member answers in its place."));
+            && text.EndsWith(". A fallback node serves its keys until it returns."));
     }
 
     [Fact]
@@ -50,12 +51,12 @@ public sealed class NodeLogTests
         membership.Set([both[0], both[1] with { State = MemberState.Suspect }]);
         await node.Views.CatchUpAsync();
         membership.Set([both[0], TestCluster.MemberNamed("c")]);
-        string came = await log.WaitForAsync("1 MembersCame", Token);
+        string came = await log.WaitForAsync("1 MembersJoined", Token);
         string left = await log.WaitForAsync("8 MembersLeft", Token);
 
-        came.ShouldStartWith("Members: 2, ring ");
-        came.ShouldEndWith("New: c.", customMessage: "and not the suspect");
-        left.ShouldEndWith("Gone: b.");
+        came.ShouldContain("Slot owners: 2, ring checksum ");
+        came.ShouldStartWith("Members joined: c. ", customMessage: "and not the suspect");
+        left.ShouldStartWith("Members left or failed: b. ");
     }
 
     [Theory]
@@ -77,8 +78,8 @@ public sealed class NodeLogTests
 
         membership.Set([new Member("a", "a.test:7946", weight), other with { Instance = 2 }]);
 
-        (await log.WaitForAsync("1 MembersCame", Token)).ShouldEndWith("New: b.");
-        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldEndWith("Gone: c.");
+        (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Members joined: b. ");
+        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Members left or failed: c. ");
     }
 
     [Fact]
@@ -99,7 +100,7 @@ public sealed class NodeLogTests
             PassASecond(cluster);
         }
 
-        log.Texts.Count(text => text.Contains("that this node lacks, the last one for 'users'.")).ShouldBe(2);
+        log.Texts.Count(text => text.Contains("not configured on this node, most recently for 'users'.")).ShouldBe(2);
     }
 
     [Fact]
@@ -113,7 +114,7 @@ public sealed class NodeLogTests
 
         for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
 
-        log.Texts.Count(text => text == $"{Unanswered}: 1.").ShouldBe(1);
+        log.Texts.Count(text => text == $"1 {Unanswered}").ShouldBe(1);
     }
 
     [Fact]
@@ -133,8 +134,8 @@ public sealed class NodeLogTests
             PassASecond(cluster);
         }
 
-        log.Texts.Where(text => text.StartsWith(Unanswered, StringComparison.Ordinal))
-            .ShouldBe([$"{Unanswered}: 1.", $"{Unanswered}: 60."]);
+        log.Texts.Where(text => text.EndsWith(Unanswered, StringComparison.Ordinal))
+            .ShouldBe([$"1 {Unanswered}", $"60 {Unanswered}"]);
     }
 
     [Theory]
@@ -152,10 +153,10 @@ public sealed class NodeLogTests
 
         for (int second = 0; second < 9; second++) await AskAsync();
         node.DisagreesOnMembers.ShouldBeFalse();
-        log.Events.ShouldNotContain("10 OtherRings");
+        log.Events.ShouldNotContain("10 RingMismatch");
         for (int second = 0; second < 5; second++) await AskAsync();
         node.DisagreesOnMembers.ShouldBeTrue();
-        log.Events.Count(each => each == "10 OtherRings").ShouldBe(2);   // both nodes log here
+        log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
         for (int second = 0; second < 12; second++) PassASecond(cluster);
         node.DisagreesOnMembers.ShouldBeFalse();
 

@@ -81,10 +81,10 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
     public static TheoryData<Exception?, string> Silences => new()
     {
-        { null, "a list of members" },
+        { null, "a member list instead of gossip" },
         { new SocketException((int)SocketError.ConnectionRefused), "Connection refused" },
         { new AuthenticationException("its certificate is not proven"), "its certificate is not proven" },
-        { new IOException("The lane ended."), "not of HTTP, and that all members have the same secret. This" },
+        { new IOException("The lane ended."), "not the HTTP port, and that all members have the same secret. This" },
         { new SocketException((int)SocketError.TryAgain), "the host name does not resolve" },
     };
 
@@ -135,7 +135,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         Pass(TimeSpan.FromSeconds(5));
         await join;
 
-        log.Texts[^1].ShouldStartWith($"The node at {A.Address} is in another cluster than 'other'.");
+        log.Texts[^1].ShouldStartWith($"The node at {A.Address} does not belong to cluster 'other'.");
         a.Current.Members.ShouldHaveSingleItem();
     }
 
