@@ -78,7 +78,7 @@ internal static class ClientRows
         {
             Resource = "Pings that `/setpeer` causes",
             Bound = "One at a time for each member",
-            Time = "{LinkPing.AnswerTime}",
+            Time = "{LinkProber.PingTimeout}",
             WhenFull = "Requests share the next one",
             Test = "PingTests.Pings_OfManyCallers_AreShared",
         },

@@ -92,7 +92,7 @@ internal static class LimitTable
         {
             Resource = "Members that are known, dead ones included",
             Bound = "{MemberTable.MaxMembers}",
-            Time = "{GossipTimes.Remembered:ms} for those that died or left",
+            Time = "{GossipParameters.DeadMemberRetention:ms} for those that died or left",
             WhenFull = "New ones are not heard of",
             Test = "GossipLimitsTests.Receive_MoreMembersThanThereMayBe_KeepsTheFirst",
         },
@@ -113,8 +113,9 @@ internal static class LimitTable
         new()
         {
             Resource = "What is known of a member",
-            Bound = "{Member.MaxNameLength} characters of its name and of its zone, {GossipCodec.MaxDoorText} of the "
-                + "names and addresses of its doors, which are {GossipCodec.MaxDoors} at most",
+            Bound = "{Member.MaxNameLength} characters of its name and of its zone, "
+                + "{GossipCodec.MaxClientEndpointsLength} of the names and addresses of its client endpoints, "
+                + "which are {GossipCodec.MaxClientEndpoints} at most",
             WhenFull = "The message is dropped",
             Shown = ["node.gossip.dropped"],
             Test = "GossipLimitsTests.Read_RumorWithMoreTextThanAMemberHas_IsDamaged",
@@ -122,8 +123,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Pings for other members that wait for an answer",
-            Bound = "{Prober.MaxRelays}",
-            Time = "{Prober.NackAfter:ms}",
+            Bound = "{FailureDetector.MaxRelays}",
+            Time = "{FailureDetector.NackTimeout:ms}",
             WhenFull = "The next one is not sent",
             Test = "GossipLimitsTests.Receive_MorePingRequestsThanCanWait_LeavesOutTheRest",
         },
@@ -297,7 +298,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Loaded entries on their way to a replica",
-            Bound = "{ReplicaQueue.MaxWaiting} keys, {ReplicaQueue.MaxWaitingBytes:bytes} of them",
+            Bound = "{ReplicationQueue.MaxQueuedKeys} keys, {ReplicationQueue.MaxQueuedBytes:bytes} of them",
             WhenFull = "The next ones count as missed",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicaQueueTests.Add_BeyondItsBound_CountsAsMissed",
@@ -305,7 +306,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Writes that a replica has missed, or an owner while others stood in",
-            Bound = "{ReplicaBacklog.MaxWaiting} keys, {ReplicaBacklog.MaxWaitingBytes:bytes} of them",
+            Bound = "{HintQueue.MaxQueuedKeys} keys, {HintQueue.MaxQueuedBytes:bytes} of them",
             Time = "Until the replica has them, or has left the cluster",
             WhenFull = "That member is brought all entries of these slots",
             Shown = ["groups.*.replicas.skipped"],
@@ -314,9 +315,9 @@ internal static class LimitTable
         new()
         {
             Resource = "Entries of a handoff that a member has not answered",
-            Bound = "{PassWindow.WindowBytes:bytes} for each group, "
-                + "{PassWindow.WindowBytesWhileLeaving:bytes} in a leave",
-            Time = "{ReplicaCalls.CatchUpTime} for a call",
+            Bound = "{SendWindow.WindowBytes:bytes} for each group, "
+                + "{SendWindow.WindowBytesWhileLeaving:bytes} in a leave",
+            Time = "{ReplicationSender.BackgroundTimeout} for a call",
             WhenFull = "The pass waits",
             Shown = ["node.migration.bytes"],
             Test = "HandoffPaceTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
@@ -324,8 +325,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Members whose absence is remembered",
-            Bound = "{Absences.MostAbsent}",
-            Time = "Until {Absences.ReturnTime:ms} after their return",
+            Bound = "{ResurrectionGuard.MaxTrackedOutages}",
+            Time = "Until {ResurrectionGuard.ReportWindow:ms} after their return",
             WhenFull = "The one that has been gone longest is forgotten, and keeps its entries if it returns",
             Test = "LongAbsenceTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
         },
