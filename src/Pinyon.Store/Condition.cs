@@ -1,25 +1,34 @@
 namespace Pinyon.Store;
 
-/// <summary>What must hold of the entry in place for an operation to happen. An expired entry is absent.</summary>
+/// <summary>
+/// The precondition that a key's current entry must meet for a write, removal or expiration change to be applied. An
+/// expired entry counts as absent.
+/// </summary>
 internal enum Condition : byte
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>The operation is applied unconditionally.</summary>
     Always,
 
-    /// <summary>There is no entry.</summary>
+    /// <summary>The operation is applied only if the key has no entry.</summary>
     IfAbsent,
 
-    /// <summary>There is an entry.</summary>
+    /// <summary>The operation is applied only if the key has an entry.</summary>
     IfPresent,
 
-    /// <summary>There is an entry and its version equals <see cref="WriteOptions.Expected"/>.</summary>
+    /// <summary>
+    /// The operation is applied only if the key has an entry whose version equals <see cref="WriteOptions.Expected"/>.
+    /// </summary>
     IfVersion,
 
     /// <summary>
-    /// There is no entry, or <see cref="WriteOptions.Version"/> wins against its version: the higher one does; among
-    /// equal ones a removal beats a value, and of two values the one with the greater bytes stays (COHERENCE R2). A
-    /// write of an absent key must be above its tombstone, and above the floor unless that is below
-    /// <see cref="WriteOptions.Expected"/>; no other condition looks at these.
+    /// The operation is applied only if the key has no entry, or <see cref="WriteOptions.Version"/> is higher than the
+    /// entry's version (last writer wins). If the versions are equal, a removal beats a value, and of two values the
+    /// one that is greater in byte order wins.
     /// </summary>
+    /// <remarks>
+    /// A write to a key without an entry must also have a higher version than the key's tombstone and the key's
+    /// tombstone watermark. The watermark is ignored if it is below <see cref="WriteOptions.Expected"/>. No other
+    /// condition considers tombstones or watermarks.
+    /// </remarks>
     IfNewer,
 }

@@ -1,16 +1,19 @@
 namespace Pinyon.Store;
 
-/// <summary>Whether a draft could be begun.</summary>
+/// <summary>
+/// The result of <see cref="EntryStore.Draft"/>, which reserves memory for a value that is written incrementally.
+/// </summary>
 internal enum DraftStatus : byte
 {
-    /// <summary>There is a draft.</summary>
+    /// <summary>The memory was reserved, and an <see cref="EntryDraft"/> was returned.</summary>
     Begun,
 
-    /// <summary>The value can never fit; nothing was evicted for it.</summary>
+    /// <summary>The value is too large ever to fit in the store. No entry was evicted for it.</summary>
     TooLarge,
 
     /// <summary>
-    /// Too much is being drafted: more than an eighth of the budget, or half of one part of it. Try later.
+    /// Uncommitted entries would exceed their memory limit: one eighth of the store's budget, or half of one shard. The
+    /// caller may retry later.
     /// </summary>
     Busy,
 }

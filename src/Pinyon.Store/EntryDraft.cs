@@ -2,11 +2,14 @@ using Pinyon.Store.Entries;
 
 namespace Pinyon.Store;
 
-/// <summary>A value on its way into the store: received in pieces where it will stay, and not visible yet.</summary>
+/// <summary>
+/// An entry whose value is being written incrementally, directly into store memory. Readers cannot see the entry until
+/// it is committed.
+/// </summary>
 /// <remarks>
-/// Fill it from the beginning to the end, by one thread at a time, then hand it to
-/// <see cref="EntryStore.Write(EntryDraft, in WriteOptions, long)"/>. One that is not written must be disposed, or its
-/// memory is missing from the store for good.
+/// Fill the value from start to end, from one thread at a time, and commit it with
+/// <see cref="EntryStore.Write(EntryDraft, in WriteOptions, long)"/>. An entry that is not committed must be disposed;
+/// otherwise the store never gets its memory back.
 /// </remarks>
 internal sealed class EntryDraft : IDisposable
 {
@@ -28,13 +31,13 @@ internal sealed class EntryDraft : IDisposable
         Length = length;
     }
 
-    /// <summary>The length of the whole value.</summary>
+    /// <summary>The total length of the value, in bytes.</summary>
     public long Length { get; }
 
-    /// <summary>How many bytes of it have come.</summary>
+    /// <summary>The number of value bytes that have been written so far.</summary>
     public long Written { get; private set; }
 
-    /// <summary>The key under which it will be stored.</summary>
+    /// <summary>The key under which the value will be stored.</summary>
     public ReadOnlySpan<byte> Key => _key;
 
     internal EntryKey HashedKey => new(_key, _hash);
@@ -43,16 +46,21 @@ internal sealed class EntryDraft : IDisposable
 
     internal uint Entry => _entry;
 
-    /// <summary>Where the next bytes belong: as many as lie side by side; empty when the value is whole.</summary>
-    /// <exception cref="ObjectDisposedException">The draft was written or disposed.</exception>
+    /// <summary>
+    /// Returns the contiguous buffer into which the next bytes of the value must be written, or an empty buffer if the
+    /// value is complete.
+    /// </summary>
+    /// <exception cref="ObjectDisposedException">The entry was already committed or disposed.</exception>
     public Memory<byte> GetMemory()
     {
         _ = Owner;
         return Written == Length ? Memory<byte>.Empty : _pieces[_piece].Memory[_filled..];
     }
 
-    /// <summary>Says how many bytes of <see cref="GetMemory"/> were filled.</summary>
-    /// <param name="count">At most as many as it had.</param>
+    /// <summary>
+    /// Records that <paramref name="count"/> bytes were written to the buffer returned by <see cref="GetMemory"/>.
+    /// </summary>
+    /// <param name="count">The number of bytes written. Must not exceed the length of that buffer.</param>
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
@@ -64,8 +72,10 @@ internal sealed class EntryDraft : IDisposable
         _filled = 0;
     }
 
-    /// <summary>Copies the next bytes in.</summary>
-    /// <param name="bytes">No more than are missing.</param>
+    /// <summary>
+    /// Copies <paramref name="bytes"/> to the end of the part of the value that has been written so far.
+    /// </summary>
+    /// <param name="bytes">The bytes to append. Must not exceed the remaining length of the value.</param>
     public void Append(scoped ReadOnlySpan<byte> bytes)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, Length - Written, nameof(bytes));
@@ -79,14 +89,14 @@ internal sealed class EntryDraft : IDisposable
         }
     }
 
-    /// <summary>Gives the memory back, unless the draft was written.</summary>
+    /// <summary>Returns the reserved memory to the store. Does nothing if the entry was committed.</summary>
     public void Dispose()
     {
         if (Close() is { } owner) owner.Discard(_entry);
     }
 
-    /// <summary>Ends all writing into the memory.</summary>
-    /// <returns>Null if it was closed before.</returns>
+    /// <summary>Invalidates the entry's buffers, so that the caller can no longer write to store memory.</summary>
+    /// <returns>The owner of the memory, or null if the entry was already closed.</returns>
     internal IValueOwner? Close()
     {
         IValueOwner? owner = Interlocked.Exchange(ref _owner, null);

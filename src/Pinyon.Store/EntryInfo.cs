@@ -2,21 +2,28 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store;
 
-/// <summary>What the store knows about an entry besides its key and its value.</summary>
-/// <param name="Length">The value's length in bytes.</param>
-/// <param name="Version">The version it was last written or changed with.</param>
-/// <param name="Flags">The caller's word, as written.</param>
-/// <param name="ExpiresAt">When its time to live ends, in milliseconds on the caller's clock; 0 = never.</param>
-/// <param name="Idle">Its time to idle in milliseconds; 0 = none.</param>
+/// <summary>The metadata of a stored entry: everything except its key and value.</summary>
+/// <param name="Length">The length of the value, in bytes.</param>
+/// <param name="Version">The version that was set by the last write or expiration change.</param>
+/// <param name="Flags">
+/// The caller-defined flags that were written with the value. The store does not interpret them.
+/// </param>
+/// <param name="ExpiresAt">
+/// The time at which the time to live ends, in milliseconds on the caller's clock, or 0 for no time to live.
+/// </param>
+/// <param name="Idle">The time to idle in milliseconds, or 0 for none.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryInfo(long Length, ulong Version, uint Flags, long ExpiresAt, long Idle)
 {
-    /// <summary>The caller's bit, as written.</summary>
+    /// <summary>
+    /// A caller-defined bit that was written with the value (see <see cref="WriteOptions.Mark"/>). The store does not
+    /// interpret it.
+    /// </summary>
     public bool Mark { get; init; }
 
     /// <summary>
-    /// Whether this is no entry but what a removal left behind, until <see cref="ExpiresAt"/>: met by scans that ask
-    /// for it, and by nothing else.
+    /// Whether the record is a tombstone, which marks a removed key until <see cref="ExpiresAt"/>. Only scans that
+    /// request tombstones return them.
     /// </summary>
     public bool IsTombstone { get; init; }
 }

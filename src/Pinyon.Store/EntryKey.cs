@@ -2,33 +2,37 @@ using System.Diagnostics;
 
 namespace Pinyon.Store;
 
-/// <summary>A key and its hash, computed once and carried through everything that asks for it.</summary>
+/// <summary>A key together with its hash, so that the hash is computed only once per operation.</summary>
 internal readonly ref struct EntryKey
 {
-    /// <summary>The greatest length of a key in bytes.</summary>
+    /// <summary>The maximum length of a key, in bytes.</summary>
     public const int MaxLength = 65_535;
 
-    /// <summary>Hashes a key; the bytes are not copied.</summary>
-    /// <param name="bytes">1 to <see cref="MaxLength"/> bytes.</param>
-    /// <exception cref="ArgumentOutOfRangeException">No bytes at all, or too many.</exception>
+    /// <summary>Creates a key and computes its hash. The bytes are not copied.</summary>
+    /// <param name="bytes">The key, 1 to <see cref="MaxLength"/> bytes long.</param>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The key is empty or longer than <see cref="MaxLength"/>.
+    /// </exception>
     public EntryKey(ReadOnlySpan<byte> bytes)
         : this(bytes, KeyHash.Of(bytes))
     {
     }
 
-    /// <summary>A key that was hashed before; the bytes are not copied.</summary>
+    /// <summary>Creates a key from its bytes and a previously computed hash. The bytes are not copied.</summary>
     /// <remarks>
-    /// For layers that hash a key once and carry the hash with a copy of its bytes. The store does not check the hash:
-    /// with any other one it loses entries and cannot evict them properly.
+    /// Intended for layers that hash a key once and keep the hash with a copy of the bytes. The store does not verify
+    /// the hash. With a wrong hash, the store loses entries and cannot evict them correctly.
     /// </remarks>
-    /// <param name="bytes">1 to <see cref="MaxLength"/> bytes.</param>
-    /// <param name="hash">The hash that <see cref="Hash"/> gave for the same bytes in this process.</param>
-    /// <exception cref="ArgumentOutOfRangeException">No bytes at all, or too many.</exception>
+    /// <param name="bytes">The key, 1 to <see cref="MaxLength"/> bytes long.</param>
+    /// <param name="hash">The value that <see cref="Hash"/> returned for the same bytes in this process.</param>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The key is empty or longer than <see cref="MaxLength"/>.
+    /// </exception>
     public EntryKey(ReadOnlySpan<byte> bytes, ulong hash)
     {
         ArgumentOutOfRangeException.ThrowIfZero(bytes.Length, nameof(bytes));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, MaxLength, nameof(bytes));
-        Debug.Assert(hash == KeyHash.Of(bytes), "the hash of other bytes, or of another process");
+        Debug.Assert(hash == KeyHash.Of(bytes), "The hash is of different bytes or from another process.");
         Bytes = bytes;
         Hash = hash;
     }
@@ -36,6 +40,9 @@ internal readonly ref struct EntryKey
     /// <summary>The key's bytes.</summary>
     public ReadOnlySpan<byte> Bytes { get; }
 
-    /// <summary>A hash for this process alone: its secret is drawn anew at each start.</summary>
+    /// <summary>
+    /// The 64-bit hash of the key. The hash is valid only within this process, because its seed is chosen randomly at
+    /// each start.
+    /// </summary>
     public ulong Hash { get; }
 }

@@ -2,8 +2,11 @@ using Pinyon.Store.Entries;
 
 namespace Pinyon.Store;
 
-/// <summary>A value that is read where it lies, in pieces. It stays as it was, whatever happens to its entry.</summary>
-/// <remarks>Dispose it soon: its memory cannot be used for anything else before.</remarks>
+/// <summary>
+/// Gives zero-copy access to a value in store memory. The bytes remain valid and unchanged until the pin is disposed,
+/// even if the entry is replaced, removed or evicted.
+/// </summary>
+/// <remarks>Dispose the pin promptly, because the store cannot reuse pinned memory.</remarks>
 internal sealed class EntryPin : IDisposable
 {
     private readonly PieceMemory[] _pieces;
@@ -19,15 +22,16 @@ internal sealed class EntryPin : IDisposable
         Pieces = Array.ConvertAll(pieces, piece => (ReadOnlyMemory<byte>)piece.Memory);
     }
 
-    /// <summary>What was known of the entry when it was pinned.</summary>
+    /// <summary>The entry's metadata at the time it was pinned.</summary>
     public EntryInfo Info { get; }
 
     /// <summary>
-    /// The value's bytes, from its beginning to its end, in pieces of up to 64 KiB; not to be used after Dispose.
+    /// The bytes of the value, in order, as segments of up to 64 KiB. The segments must not be used after
+    /// <see cref="Dispose"/>.
     /// </summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Pieces { get; }
 
-    /// <summary>Releases the value.</summary>
+    /// <summary>Unpins the value, so that the store may move or free its memory.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _owner, null) is not { } owner) return;

@@ -5,42 +5,57 @@ using Pinyon.Store.Shards;
 
 namespace Pinyon.Store;
 
-/// <summary>A bounded, expiring map of bytes to bytes. Every member may be called by many threads at once.</summary>
+/// <summary>
+/// A thread-safe map from byte keys to byte values in native memory, with a memory budget, eviction and expiration.
+/// </summary>
 /// <remarks>
-/// The store has no clock: callers pass <c>now</c>, milliseconds of one monotonic clock, not negative. An expired
-/// entry is absent for every operation. No caller's code runs under a lock.
+/// The store has no clock. Callers pass <c>now</c>, a non-negative time in milliseconds from a single monotonic clock.
+/// Every operation treats an expired entry as absent. Sinks are never called while a lock is held.
 /// </remarks>
+/// <example>
+/// <code>
+/// using var store = new EntryStore(new StoreOptions { BudgetBytes = 64 * 1024 * 1024 });
+/// long now = Environment.TickCount64;
+/// store.Write(new EntryKey("pine"u8), "nut"u8, new WriteOptions(Version: 1, ExpiresAt: now + 60_000), now);
+/// </code>
+/// </example>
 internal sealed class EntryStore : IDisposable
 {
-    // A key belongs to the shard that the top bits of its hash name, and within it to the interval that the next bits
-    // name. All intervals of all shards therefore lie in the order of the hash, and a position in hash space is a
-    // cursor that stays good while the indexes grow and shrink.
+    // The top bits of a key's hash select the shard, and the next bits select a hash range in that shard's index. All
+    // ranges of all shards are therefore ordered by hash, so a hash value can serve as a scan cursor that stays valid
+    // while the indexes grow and shrink.
     private readonly int _shardBits;
     private readonly SharedParts _shared;
     private Shard[]? _shards;
-    private ShardReader[]? _readers;   // the shards' own, one step nearer
+    private ShardReader[]? _readers; // Each shard's reader, cached here to save one indirection per read.
     private ScanPass? _sparePass;
     private int _ticks;
 
-    /// <summary>Makes an empty store.</summary>
-    /// <param name="options">Its limits.</param>
-    /// <exception cref="ArgumentException">Options that cannot be; the message says every fault.</exception>
+    /// <summary>Creates an empty store.</summary>
+    /// <param name="options">The store's limits and eviction policy.</param>
+    /// <exception cref="ArgumentException">
+    /// The options are invalid. The message lists every validation error.
+    /// </exception>
     /// <exception cref="MemoryNotAvailableException">
-    /// The budget is more than the machine, or the container that the process runs in, has left.
+    /// The budget exceeds the memory that is available on the machine or in the process's container.
     /// </exception>
     public EntryStore(StoreOptions options)
         : this(Affordable(options), ShardPlan.CountFor(options, Environment.ProcessorCount))
     {
     }
 
-    /// <param name="options">The limits.</param>
-    /// <param name="shardCount">A power of two.</param>
+    /// <summary>
+    /// Creates an empty store with the given number of shards, without checking the available memory.
+    /// </summary>
+    /// <param name="options">The store's limits and eviction policy.</param>
+    /// <param name="shardCount">The number of shards. Must be a power of two.</param>
     internal EntryStore(StoreOptions options, int shardCount)
     {
         IReadOnlyList<string> faults = options.Validate();
         if (faults.Count > 0) throw new ArgumentException(string.Join(' ', faults), nameof(options));
 
-        while (options.MaxEntries > 0 && shardCount > options.MaxEntries) shardCount /= 2;   // one entry each at least
+        // Use fewer shards if necessary, so that every shard can hold at least one entry.
+        while (options.MaxEntries > 0 && shardCount > options.MaxEntries) shardCount /= 2;
         _shardBits = BitOperations.Log2((uint)shardCount);
         _shared = new SharedParts(options);
         _shards = ShardPlan.Make(options, shardCount, _shared);
@@ -48,12 +63,15 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// The greatest budget that a store could have if it were made now: what the machine, or the container that the
-    /// process runs in, has left.
+    /// The memory that is currently available on the machine or in the process's container, in bytes. A new store's
+    /// budget cannot exceed this amount.
     /// </summary>
     public static long AvailableBytes => MemoryLeft.Here.Bytes;
 
-    /// <summary>What the store holds and what it has done. Counted part by part while others write.</summary>
+    /// <summary>
+    /// The store's current size and cumulative counters. The shards are read one after another, so the result is not an
+    /// atomic snapshot.
+    /// </summary>
     /// <exception cref="ObjectDisposedException">The store was disposed.</exception>
     public StoreStatistics Statistics
     {
@@ -67,13 +85,17 @@ internal sealed class EntryStore : IDisposable
 
     private Shard[] Shards => _shards ?? throw new ObjectDisposedException(nameof(EntryStore));
 
-    /// <summary>Hands an entry to a sink, and counts as a touch of it. Allocates nothing.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="sink">Called only if there is an entry.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <summary>
+    /// Looks up a key and copies its value into <paramref name="sink"/>, without allocating. The read counts as an
+    /// access for eviction and for the time to idle.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="sink">Receives the value. Called only if the entry exists.</param>
+    /// <returns>Whether the entry was found.</returns>
     /// <exception cref="ArgumentException">
-    /// The sink reserved less than the value's length, and does not take first bytes.
+    /// The sink returned a buffer that is shorter than the value, and <see cref="IEntrySink.TakesFirstBytes"/> is
+    /// false.
     /// </exception>
     public ReadStatus Read<TSink>(scoped EntryKey key, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
@@ -83,19 +105,27 @@ internal sealed class EntryStore : IDisposable
         ShardReader[] readers = _readers ?? throw new ObjectDisposedException(nameof(EntryStore));
         ShardReader reader = readers[NumberAt(key.Hash)];
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
-        GC.KeepAlive(reader);   // the read looks at addresses that end with the shard
+        GC.KeepAlive(reader); // The read uses native memory that is unmapped once the shard is garbage collected.
         return status;
     }
 
-    /// <summary>Stores a value, and evicts the entries that least deserve their place until it fits.</summary>
-    /// <remarks>What is stored can be read at once: it is not evicted for its own sake, whatever the policy.</remarks>
-    /// <param name="key">The key; its bytes are copied.</param>
-    /// <param name="value">The value, 0 to <see cref="StoreOptions.MaxValueBytes"/> bytes; copied.</param>
-    /// <param name="options">Version, flags, times and condition.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <returns>Stored, condition failed, or too large.</returns>
+    /// <summary>Stores a value, evicting other entries as needed to make it fit.</summary>
+    /// <remarks>
+    /// A stored value can be read immediately: no eviction policy evicts the entry that is being written.
+    /// </remarks>
+    /// <param name="key">The key. Its bytes are copied.</param>
+    /// <param name="value">
+    /// The value, 0 to <see cref="StoreOptions.MaxValueBytes"/> bytes long. Its bytes are copied.
+    /// </param>
+    /// <param name="options">The entry's version, flags and expiration, and the condition for the write.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>
+    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/> or
+    /// <see cref="WriteStatus.TooLarge"/>, with the key's current version.
+    /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// A negative time, an unknown condition, or a value above <see cref="StoreOptions.MaxValueBytesLimit"/>.
+    /// A time is negative, the condition is unknown, or the value is longer than
+    /// <see cref="StoreOptions.MaxValueBytesLimit"/>.
     /// </exception>
     public WriteResult Write(
         scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
@@ -106,16 +136,20 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// Begins to receive a value in pieces, where it will stay: nothing is copied when it is written.
+    /// Reserves store memory for a value that the caller will write incrementally, so that committing the value needs
+    /// no further copy.
     /// </summary>
     /// <remarks>
-    /// Room is made now. All drafts together may take an eighth of the budget; a single one may take more.
+    /// Entries are evicted now to free the space. All uncommitted entries together may use one eighth of the budget. An
+    /// uncommitted entry may exceed that limit if it is the only one.
     /// </remarks>
-    /// <param name="key">The key; its bytes are copied.</param>
-    /// <param name="length">The value's length, 0 to <see cref="StoreOptions.MaxValueBytes"/>.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="draft">The draft, if one was begun; to be written or disposed.</param>
-    /// <returns>Begun, too large, or busy.</returns>
+    /// <param name="key">The key. Its bytes are copied.</param>
+    /// <param name="length">The length of the value in bytes, 0 to <see cref="StoreOptions.MaxValueBytes"/>.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="draft">On success, the uncommitted entry, which the caller must commit or dispose.</param>
+    /// <returns>
+    /// <see cref="DraftStatus.Begun"/>, <see cref="DraftStatus.TooLarge"/> or <see cref="DraftStatus.Busy"/>.
+    /// </returns>
     public DraftStatus Draft(scoped EntryKey key, long length, long now, out EntryDraft? draft)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
@@ -124,29 +158,53 @@ internal sealed class EntryStore : IDisposable
         return ShardOf(key).Large.Begin(key, length, now, out draft);
     }
 
-    /// <summary>Stores a value that was received in pieces, under the key of its draft.</summary>
-    /// <param name="draft">A whole draft of this store. It is used up if the result is stored, and else stays.</param>
-    /// <param name="options">Version, flags, times and condition.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <returns>Stored, condition failed, or too large if what others hold leaves no room in the index.</returns>
-    /// <exception cref="ArgumentException">Bytes are missing, or the draft is another store's.</exception>
-    /// <exception cref="ObjectDisposedException">The draft was written or disposed.</exception>
+    /// <summary>
+    /// Commits an entry that was started with <see cref="Draft"/>, which makes its value visible to readers.
+    /// </summary>
+    /// <param name="draft">
+    /// A completely filled entry from this store. If the result is <see cref="WriteStatus.Stored"/>, the store takes
+    /// over the entry. Otherwise the caller still owns it.
+    /// </param>
+    /// <param name="options">The entry's version, flags and expiration, and the condition for the write.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>
+    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, or
+    /// <see cref="WriteStatus.TooLarge"/> if pinned and uncommitted entries leave no space for the index to grow.
+    /// </returns>
+    /// <exception cref="ArgumentException">The value is incomplete, or the entry belongs to another store.</exception>
+    /// <exception cref="ObjectDisposedException">The entry was already committed or disposed.</exception>
     public WriteResult Write(EntryDraft draft, scoped in WriteOptions options, long now)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
         LargeValues owner = ShardOf(draft.HashedKey).Large;
-        if (draft.Owner != owner) throw new ArgumentException("The draft is another store's.", nameof(draft));
-        if (draft.Written == draft.Length) return owner.Publish(draft, in options, now);
-        throw new ArgumentException($"{draft.Length - draft.Written} bytes are missing.", nameof(draft));
+        if (draft.Owner != owner)
+        {
+            throw new ArgumentException("The uncommitted entry belongs to another store.", nameof(draft));
+        }
+
+        long missing = draft.Length - draft.Written;
+        if (missing != 0)
+        {
+            throw new ArgumentException($"The value is incomplete: {missing} bytes are missing.", nameof(draft));
+        }
+
+        return owner.Publish(draft, in options, now);
     }
 
-    /// <summary>Lends a value, to be read in pieces where it lies, without a copy. Counts as a touch.</summary>
-    /// <remarks>Pinned values together may take an eighth of the budget; a single one may take more.</remarks>
-    /// <param name="key">The key.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="pin">The value, if there is one; to be disposed.</param>
+    /// <summary>
+    /// Pins a key's value so that the caller can read it directly from store memory, without a copy. The call counts as
+    /// an access for eviction and for the time to idle.
+    /// </summary>
+    /// <remarks>
+    /// All pinned values together may use one eighth of the budget. A pinned value may exceed that limit if it is the
+    /// only one.
+    /// </remarks>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="pin">On success, the pinned value, which the caller must dispose.</param>
     /// <returns>
-    /// False if there is no entry, or too much is pinned already: <see cref="Read"/> knows which.
+    /// False if the key has no entry or the limit for pinned memory is reached. Call <see cref="Read"/> to distinguish
+    /// the two cases.
     /// </returns>
     public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
     {
@@ -154,13 +212,18 @@ internal sealed class EntryStore : IDisposable
         return ShardOf(key).Large.TryPin(key, now, out pin);
     }
 
-    /// <summary>Copies a part of a value that is not pinned, if it is still there. Does not count as a touch.</summary>
-    /// <param name="key">The key.</param>
+    /// <summary>
+    /// Copies a byte range of a value without pinning it, provided that the entry still has the given version. The call
+    /// does not count as an access.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
     /// <param name="version">The version that the entry must have.</param>
-    /// <param name="start">The first byte to copy.</param>
-    /// <param name="target">Filled if the result is true.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <returns>False if there is no entry of that version, or its value ends before.</returns>
+    /// <param name="start">The offset in the value of the first byte to copy.</param>
+    /// <param name="target">The buffer to fill completely.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>
+    /// False if the key has no entry with that version, or the range extends past the end of the value.
+    /// </returns>
     public bool TryReadPart(scoped EntryKey key, ulong version, long start, scoped Span<byte> target, long now)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
@@ -168,22 +231,28 @@ internal sealed class EntryStore : IDisposable
         return ShardOf(key).Large.TryReadPart(key, version, start, target, now);
     }
 
-    /// <summary>Removes an entry, and leaves a tombstone in its place if it is given a version and an end.</summary>
+    /// <summary>
+    /// Removes a key's entry. If <paramref name="options"/> has a version and an expiration time, the removal leaves a
+    /// tombstone.
+    /// </summary>
     /// <remarks>
-    /// A tombstone is absent for everything but a write under <see cref="Condition.IfNewer"/>, which must have a higher
-    /// version: so a value that was removed does not come back from a member that missed the removal. It is left also
-    /// where there was no entry, unless the condition asks for one. Together tombstones take at most 1/64 of the
-    /// budget; when they need more, the oldest go and raise their floor to their version (<see cref="FloorAt"/>).
+    /// Only operations under <see cref="Condition.IfNewer"/> see a tombstone, and they need a higher version to
+    /// succeed. This prevents a member that missed the removal from resurrecting the value. A tombstone is also left
+    /// for a key that had no entry, unless the condition requires an entry. Tombstones use at most 1/64 of the budget.
+    /// Beyond that limit, the oldest tombstones are dropped, and each raises its key's tombstone watermark to its
+    /// version (see <see cref="FloorAt"/>).
     /// </remarks>
-    /// <param name="key">The key.</param>
+    /// <param name="key">The key to remove.</param>
     /// <param name="options">
-    /// The condition, and what it compares with. A version above 0 and an end after now leave a tombstone until then.
+    /// The condition for the removal. If the version is above 0 and the expiration time is after
+    /// <paramref name="now"/>, a tombstone is stored until that time.
     /// </param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <returns>
-    /// Removed; not found (whatever the condition); or condition failed, also against a tombstone of a higher version.
+    /// <see cref="WriteStatus.Removed"/>; <see cref="WriteStatus.NotFound"/> if the key has no entry, regardless of the
+    /// condition; or <see cref="WriteStatus.ConditionFailed"/>, which a tombstone with a higher version can also cause.
     /// </returns>
-    /// <exception cref="ArgumentOutOfRangeException">A negative time or an unknown condition.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">A time is negative, or the condition is unknown.</exception>
     public WriteResult Remove(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
@@ -191,33 +260,43 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// Gives an entry another version, time to live and time to idle, counted from now. Value, flags and mark stay.
+    /// Sets an existing entry's version, time to live and time to idle. The time to idle starts now. The value, the
+    /// flags and <see cref="EntryInfo.Mark"/> are unchanged.
     /// </summary>
-    /// <param name="key">The key.</param>
-    /// <param name="options">Version, times and condition.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
+    /// <param name="key">The key of the entry to change.</param>
+    /// <param name="options">The new version and expiration, and the condition for the change.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <returns>
-    /// Stored; not found (whatever the condition), also if the entry had to be evicted because its new times take more
-    /// memory than is left; or condition failed.
+    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, or
+    /// <see cref="WriteStatus.NotFound"/> if the key has no entry, regardless of the condition. The result is also
+    /// <see cref="WriteStatus.NotFound"/> if the entry was evicted because there was no memory for its new expiration
+    /// fields.
     /// </returns>
-    /// <exception cref="ArgumentOutOfRangeException">A negative time or an unknown condition.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">A time is negative, or the condition is unknown.</exception>
     public WriteResult Expire(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
         return ShardOf(key).Expire(key, in options, now);
     }
 
-    /// <summary>Walks over the entries piece by piece, while others may write.</summary>
+    /// <summary>
+    /// Passes the next batch of entries to <paramref name="sink"/>. Call repeatedly with the returned cursor to
+    /// enumerate the whole store. Other threads may write during the scan.
+    /// </summary>
     /// <remarks>
-    /// An entry that is there from the first call to the last comes at least once; one that comes or goes in between
-    /// may or may not. Does not count as a touch.
+    /// An entry that exists from the first call to the last is visited at least once. An entry that is added or removed
+    /// during the scan may or may not be visited. A visit does not count as an access.
     /// </remarks>
-    /// <param name="cursor">0 to begin, then what the last call returned.</param>
-    /// <param name="count">About how many entries to look at in this call, at least 1; a few more may come.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="sink">Takes the entries.</param>
-    /// <param name="withTombstones">Whether tombstones come too, told by <see cref="EntryInfo.IsTombstone"/>.</param>
-    /// <returns>Where to go on; 0 when all was seen.</returns>
+    /// <param name="cursor">0 to start a scan; otherwise the cursor that the previous call returned.</param>
+    /// <param name="count">
+    /// The approximate number of entries to examine in this call, at least 1. A few more may be visited.
+    /// </param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="sink">Receives the entries.</param>
+    /// <param name="withTombstones">
+    /// Whether to visit tombstones too, which have <see cref="EntryInfo.IsTombstone"/> set.
+    /// </param>
+    /// <returns>The cursor for the next call, or 0 if the scan is complete.</returns>
     public ulong Scan<TSink>(ulong cursor, int count, long now, ref TSink sink, bool withTombstones = false)
         where TSink : IScanSink, allows ref struct
     {
@@ -225,19 +304,24 @@ internal sealed class EntryStore : IDisposable
         return Scan(cursor, count, now, ref every, ref sink);
     }
 
-    /// <summary>Walks over the entries and tombstones that a filter wants; the others are not even copied.</summary>
+    /// <summary>
+    /// Passes the next batch of entries and tombstones that match <paramref name="filter"/> to <paramref name="sink"/>.
+    /// Entries that do not match are not copied.
+    /// </summary>
     /// <remarks>
-    /// As the other overload. One pass can serve several readers: the filter says which of them want an entry. Entries
-    /// come in the order of their hashes; for the hottest first, begin with <see cref="Hottest"/>.
+    /// The guarantees are the same as for an unfiltered scan. One scan can serve several consumers, because the filter
+    /// returns the set of consumers that want each entry. Entries are visited in hash order. To process the most
+    /// frequently read keys first, start with <see cref="Hottest"/>.
     /// </remarks>
-    /// <param name="cursor">0 to begin, then what the last call returned.</param>
+    /// <param name="cursor">0 to start a scan; otherwise the cursor that the previous call returned.</param>
     /// <param name="count">
-    /// About how many entries to look at in this call, whether they are wanted or not, at least 1; a few more may come.
+    /// The approximate number of entries to examine in this call, whether or not they match, at least 1. A few more may
+    /// be visited.
     /// </param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="filter">Called under a lock.</param>
-    /// <param name="sink">Takes the entries.</param>
-    /// <returns>Where to go on; 0 when all was seen.</returns>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="filter">Selects the entries to visit. Called while a shard's lock is held.</param>
+    /// <param name="sink">Receives the matching entries.</param>
+    /// <returns>The cursor for the next call, or 0 if the scan is complete.</returns>
     public ulong Scan<TFilter, TSink>(ulong cursor, int count, long now, ref TFilter filter, ref TSink sink)
         where TFilter : IEntryFilter, allows ref struct
         where TSink : IScanSink, allows ref struct
@@ -257,9 +341,12 @@ internal sealed class EntryStore : IDisposable
         return cursor;
     }
 
-    /// <summary>The keys that are read most, the hottest first. Estimated from a sample of the reads.</summary>
-    /// <param name="count">How many at most; each shard knows some thirty.</param>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
+    /// <summary>
+    /// Returns the most frequently read keys, in descending order of read rate. The rates are estimated from a sample
+    /// of the reads.
+    /// </summary>
+    /// <param name="count">The maximum number of keys to return. Each shard can report about 30 keys.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public IReadOnlyList<HotKey> Hottest(int count, long now)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
@@ -269,16 +356,24 @@ internal sealed class EntryStore : IDisposable
         return [.. hottest.OrderByDescending(key => key.ReadsPerSecond).Take(count)];
     }
 
-    /// <summary>Takes back the memory of expired entries, without waiting for them to be read.</summary>
-    /// <param name="now">The caller's clock, in milliseconds.</param>
-    /// <param name="maxWork">How many steps to take at most; an entry costs one to a handful of them.</param>
-    /// <returns>The steps taken; fewer than <paramref name="maxWork"/> means that nothing due is left.</returns>
+    /// <summary>
+    /// Removes expired entries and frees their memory, doing a bounded amount of work. Call periodically, so that
+    /// expired entries are freed even if they are never read.
+    /// </summary>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="maxWork">
+    /// The maximum number of timer wheel steps. Removing one entry takes between one and a few steps.
+    /// </param>
+    /// <returns>
+    /// The number of steps taken. A result below <paramref name="maxWork"/> means that no expired entries remain.
+    /// </returns>
     public int Tick(long now, int maxWork)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(maxWork);
         Shard[] shards = Shards;
-        int first = Interlocked.Increment(ref _ticks);   // another shard first each time, so that none starves
+        // Start at a different shard on each call, so that no shard is starved.
+        int first = Interlocked.Increment(ref _ticks);
         int work = 0;
         for (int i = 0; i < shards.Length && work < maxWork; i++)
         {
@@ -288,10 +383,13 @@ internal sealed class EntryStore : IDisposable
         return work;
     }
 
-    /// <summary>Lets nothing at or below a version be written any more under <see cref="Condition.IfNewer"/>.</summary>
-    /// <remarks>Entries that are there stay, whatever their version. A floor never falls.</remarks>
-    /// <param name="floor">The floor's number, 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
-    /// <param name="version">The version; one below the floor's changes nothing.</param>
+    /// <summary>
+    /// Raises a tombstone watermark, so that writes under <see cref="Condition.IfNewer"/> with a version at or below
+    /// <paramref name="version"/> are rejected.
+    /// </summary>
+    /// <remarks>Existing entries are not affected, regardless of their version. A watermark never decreases.</remarks>
+    /// <param name="floor">The index of the watermark, from 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
+    /// <param name="version">The new watermark. A version below the current watermark has no effect.</param>
     public void RaiseFloor(int floor, ulong version)
     {
         ThrowIfNoFloor(floor);
@@ -299,9 +397,10 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// The version at or below which nothing is written under <see cref="Condition.IfNewer"/>; 0 = none.
+    /// Returns a tombstone watermark: the version at or below which writes under <see cref="Condition.IfNewer"/> are
+    /// rejected. Returns 0 if the watermark was never raised.
     /// </summary>
-    /// <param name="floor">The floor's number, 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
+    /// <param name="floor">The index of the watermark, from 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
     public ulong FloorAt(int floor)
     {
         ThrowIfNoFloor(floor);
@@ -311,18 +410,26 @@ internal sealed class EntryStore : IDisposable
     /// <inheritdoc cref="StoreOptions.Floors"/>
     public int Floors => _shared.Floors.Count;
 
-    /// <summary>Drops every entry. Later calls throw <see cref="ObjectDisposedException"/>.</summary>
+    /// <summary>
+    /// Removes all entries and releases the store's memory. Later calls throw <see cref="ObjectDisposedException"/>.
+    /// </summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _shards, null) is not { } shards) return;
         _readers = null;
-        Array.ForEach(shards, shard => shard.Close());   // all of them first: they share their memory
-        if (Array.Exists(shards, shard => shard.IsHeld)) return;   // goes with the last pin or draft that knows it
+        // Close every shard before freeing any memory, because shards share memory regions.
+        Array.ForEach(shards, shard => shard.Close());
+        // If pins or uncommitted entries still use the memory, a finalizer frees it after the last of them is garbage
+        // collected.
+        if (Array.Exists(shards, shard => shard.IsHeld)) return;
         Array.ForEach(shards, shard => shard.Dispose());
     }
 
-    /// <summary>Compares all structures with each other. For tests; a shard stops while it is checked.</summary>
-    /// <returns>A sentence for each fault.</returns>
+    /// <summary>
+    /// Verifies that the internal data structures of every shard are consistent. Intended for tests: each shard is
+    /// locked while it is checked.
+    /// </summary>
+    /// <returns>One message for each inconsistency.</returns>
     internal IReadOnlyList<string> Check()
     {
         List<string> faults = [];
@@ -356,12 +463,13 @@ internal sealed class EntryStore : IDisposable
         return ShardAt(key.Hash);
     }
 
-    // The constructor of the key refuses this, but default(EntryKey) does not ask it.
+    // The EntryKey constructor rejects an empty key, but default(EntryKey) bypasses the constructor.
     private static void ThrowIfDefault(scoped EntryKey key) =>
         ArgumentOutOfRangeException.ThrowIfZero(key.Bytes.Length, nameof(key));
 
     private Shard ShardAt(ulong position) => Shards[NumberAt(position)];
 
-    // Two shifts, because a shift by 64 would be none.
+    // Returns the index of the shard for a hash: its top _shardBits bits. The shift is done in two steps because C#
+    // treats a shift by 64 as a shift by 0.
     private int NumberAt(ulong position) => (int)(position >> 1 >> (63 - _shardBits));
 }

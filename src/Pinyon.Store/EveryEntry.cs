@@ -1,6 +1,6 @@
 namespace Pinyon.Store;
 
-/// <summary>The filter of a scan that wants everything, or everything but tombstones.</summary>
+/// <summary>A scan filter that matches every entry and, optionally, every tombstone.</summary>
 internal readonly struct EveryEntry(bool withTombstones) : IEntryFilter
 {
     public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>

@@ -1,15 +1,17 @@
 namespace Pinyon.Store;
 
-/// <summary>Decides which entries a scan hands out, and to which readers, before anything of them is copied.</summary>
+/// <summary>
+/// Selects the entries that a scan visits, and the consumers that receive each entry, before any data is copied.
+/// </summary>
 /// <remarks>
-/// Called under the lock of the part of the store that is scanned: it must depend on its arguments alone, be quick,
-/// throw nothing, and not call the store. A struct makes the scan free of allocation.
+/// The filter is called while the scanned shard's lock is held. It must be fast, depend only on its arguments, not
+/// throw, and not call the store. Implement it as a struct to keep the scan free of allocations.
 /// </remarks>
 internal interface IEntryFilter
 {
-    /// <summary>Whether an entry is wanted.</summary>
-    /// <param name="key">The whole key; lasts as long as this call.</param>
-    /// <param name="info">What is known of the entry, or tombstone (<see cref="EntryInfo.IsTombstone"/>).</param>
-    /// <returns>A bit for each reader that wants it, so that one pass serves up to 32 of them; 0 for none.</returns>
+    /// <summary>Returns the set of scan consumers that want an entry, as a bit mask.</summary>
+    /// <param name="key">The entry's key. Valid only during this call.</param>
+    /// <param name="info">The metadata of the entry or tombstone (see <see cref="EntryInfo.IsTombstone"/>).</param>
+    /// <returns>One bit for each of up to 32 consumers that share the scan, or 0 to skip the entry.</returns>
     uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info);
 }

@@ -1,27 +1,36 @@
 namespace Pinyon.Store;
 
-/// <summary>Takes an entry that is being read. Runs outside every lock and may call the store again.</summary>
+/// <summary>
+/// Supplies the buffer into which <see cref="EntryStore.Read"/> copies a value. The sink is called with no lock held,
+/// so it may call the store.
+/// </summary>
 /// <remarks>
-/// Length and version come before the bytes, so that a length prefix or an entity tag can be written straight in front
-/// of them. A struct or a ref struct makes the read free of allocation.
+/// The sink receives the length and version before the bytes, so it can write a length prefix or an ETag directly in
+/// front of the value. Implement it as a struct or ref struct to keep the read free of allocations.
 /// </remarks>
 internal interface IEntrySink
 {
     /// <summary>
-    /// Whether a place that is too short for the whole value is meant: the first bytes of the value are copied then.
-    /// False, as by default: it is an error.
+    /// Whether <see cref="Reserve"/> may return a buffer that is shorter than the value, to receive only the value's
+    /// first bytes. If false (the default), a short buffer makes the read throw.
     /// </summary>
     static virtual bool TakesFirstBytes => false;
 
-    /// <summary>Gives the place for the value. May be called again for one read: only the last answer counts.</summary>
-    /// <param name="info">What is known of the entry, before its bytes.</param>
+    /// <summary>
+    /// Returns the buffer into which the store copies the value. A concurrent write can cause several calls during one
+    /// read; only the last buffer receives the result.
+    /// </summary>
+    /// <param name="info">The entry's metadata.</param>
     /// <returns>
-    /// At least <see cref="EntryInfo.Length"/> bytes, of which the first ones are filled; or an empty span, if the
-    /// bytes are not wanted; or fewer, if the sink <see cref="TakesFirstBytes"/>.
+    /// A buffer of at least <see cref="EntryInfo.Length"/> bytes, which is filled from its start; an empty span to skip
+    /// the copy; or a shorter buffer if <see cref="TakesFirstBytes"/> is true.
     /// </returns>
     Span<byte> Reserve(scoped in EntryInfo info);
 
-    /// <summary>Called once, when the reserved bytes hold what they have room for.</summary>
-    /// <param name="info">The same that the last <see cref="Reserve"/> was given.</param>
+    /// <summary>
+    /// Notifies the sink that the value has been copied into the buffer from <see cref="Reserve"/>. Called once per
+    /// successful read.
+    /// </summary>
+    /// <param name="info">The metadata that was passed to the last call of <see cref="Reserve"/>.</param>
     void Commit(scoped in EntryInfo info);
 }

@@ -1,9 +1,11 @@
 namespace Pinyon.Store;
 
-/// <summary>Takes the entries that a scan meets. Runs outside every lock and may call the store again.</summary>
+/// <summary>
+/// Receives the entries that a store scan visits. The sink is called with no lock held, so it may call the store.
+/// </summary>
 internal interface IScanSink
 {
-    /// <summary>Takes one entry; the same one may come again.</summary>
-    /// <param name="entry">The entry as it was a moment ago; lasts as long as this call.</param>
+    /// <summary>Processes one entry of a scan. A scan may visit the same entry more than once.</summary>
+    /// <param name="entry">A recent snapshot of the entry's key and metadata. Valid only during this call.</param>
     void Visit(scoped in ScannedEntry entry);
 }

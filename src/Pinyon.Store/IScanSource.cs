@@ -1,9 +1,11 @@
 namespace Pinyon.Store;
 
-/// <summary>Where a scan gets the values that its sink asks for.</summary>
+/// <summary>Reads values on demand for <see cref="ScannedEntry.TryReadValue"/> during a scan.</summary>
 internal interface IScanSource
 {
-    /// <summary>Copies the value of a key, without a touch.</summary>
-    /// <returns>False if there is none, or it is too long to copy.</returns>
+    /// <summary>Copies a key's current value, without counting the read as an access.</summary>
+    /// <returns>
+    /// False if the key has no entry, or the value is longer than <see cref="ScannedEntry.MaxCopiedValue"/>.
+    /// </returns>
     bool TryCopyValue(scoped EntryKey key, long now, out ReadOnlySpan<byte> value, out EntryInfo info);
 }

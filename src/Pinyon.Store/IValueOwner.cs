@@ -1,11 +1,14 @@
 namespace Pinyon.Store;
 
-/// <summary>Takes back the memory of values that callers hold: drafts and pinned values.</summary>
+/// <summary>
+/// Releases the store memory that an <see cref="EntryDraft"/> or <see cref="EntryPin"/> holds when the caller disposes
+/// it.
+/// </summary>
 internal interface IValueOwner
 {
-    /// <summary>Frees a draft that will not be written.</summary>
+    /// <summary>Frees the memory of an uncommitted entry that the caller has abandoned.</summary>
     void Discard(uint draft);
 
-    /// <summary>Ends one use of a pinned value.</summary>
+    /// <summary>Releases one pin on an entry's value.</summary>
     void Unpin(uint entry);
 }

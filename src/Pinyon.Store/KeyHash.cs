@@ -3,18 +3,24 @@ using System.Security.Cryptography;
 
 namespace Pinyon.Store;
 
-/// <summary>The hash of the index: 64 bits, fast on short keys, unpredictable from outside.</summary>
+/// <summary>
+/// Computes the 64-bit key hash that the store's index uses. The hash is fast for short keys and randomly seeded, so
+/// clients cannot predict it.
+/// </summary>
 internal static class KeyHash
 {
-    // Folded multiplication: 64 × 64 bits give 128, and the two halves are mixed by exclusive or. Sixteen bytes of the
-    // key go into one multiplication, the last sixteen overlap those before, and the length ends it, so that keys which
-    // differ in length alone differ. The secrets are random per process: an attacker who chooses keys cannot aim
-    // them at one bucket.
+    // The hash uses folded multiplication: two 64-bit words are multiplied to 128 bits, and the two halves are combined
+    // with XOR. Each multiplication consumes 16 bytes of the key; the last 16 bytes may overlap the preceding ones. The
+    // length is mixed in last, so keys that differ only in length get different hashes. The secrets are random per
+    // process, so an attacker who chooses keys cannot make them collide in one bucket.
     private static readonly ulong Secret0 = Draw(0x9E37_79B9_7F4A_7C15);
     private static readonly ulong Secret1 = Draw(0xD1B5_4A32_D192_ED03);
     private static readonly ulong Secret2 = Draw(0x8CB9_2BA7_2F3D_8DD7);
 
-    /// <summary>A switch of the runtime that makes all processes hash alike, so that simulated worlds repeat.</summary>
+    /// <summary>
+    /// The name of an <see cref="AppContext"/> switch that replaces the random hash seeds with constants, so that
+    /// simulation runs are reproducible.
+    /// </summary>
     private const string IsFixed = "Pinyon.Store.FixedHashes";
 
     public static ulong Of(ReadOnlySpan<byte> key)
@@ -49,7 +55,8 @@ internal static class KeyHash
 
     private static ulong HalfWord(ReadOnlySpan<byte> bytes) => MemoryMarshal.Read<uint>(bytes);
 
-    // Odd, so that no secret is zero and a multiplication loses nothing.
+    // Returns a random secret, or the given constant if the fixed-hashes switch is set. The secret is odd, so it is
+    // never zero and multiplying by it loses no information.
     private static ulong Draw(ulong known)
     {
         if (AppContext.TryGetSwitch(IsFixed, out bool isFixed) && isFixed) return known;

@@ -1,11 +1,11 @@
 namespace Pinyon.Store;
 
-/// <summary>What a read found.</summary>
+/// <summary>The result of <see cref="EntryStore.Read"/>: whether the key had an entry.</summary>
 internal enum ReadStatus : byte
 {
-    /// <summary>No entry, or an expired one; the sink was not called.</summary>
+    /// <summary>The key has no entry, or its entry has expired. No value was committed to the sink.</summary>
     NotFound,
 
-    /// <summary>The sink has the whole value.</summary>
+    /// <summary>The entry exists, and its value was copied to the sink.</summary>
     Found,
 }

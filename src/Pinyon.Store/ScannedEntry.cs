@@ -1,11 +1,9 @@
 namespace Pinyon.Store;
 
-/// <summary>
-/// An entry that a scan has met: a copy of its key and of what was known of it, and its value on demand.
-/// </summary>
+/// <summary>An entry that a scan visits. Holds a copy of the key and metadata, and reads the value on demand.</summary>
 internal readonly ref struct ScannedEntry
 {
-    /// <summary>The longest value that <see cref="TryReadValue"/> copies: 64 KiB.</summary>
+    /// <summary>The maximum length of a value that <see cref="TryReadValue"/> can copy: 64 KiB.</summary>
     public const int MaxCopiedValue = 64 << 10;
 
     private readonly IScanSource _source;
@@ -23,18 +21,25 @@ internal readonly ref struct ScannedEntry
     /// <summary>The key's bytes.</summary>
     public ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>What was known of the entry when the scan met it.</summary>
+    /// <summary>The entry's metadata at the time the scan reached the entry.</summary>
     public EntryInfo Info { get; }
 
-    /// <summary>What the filter has answered: a bit for each reader that wants the entry.</summary>
+    /// <summary>
+    /// The bit mask that <see cref="IEntryFilter.Readers"/> returned: one bit for each scan consumer that wants this
+    /// entry.
+    /// </summary>
     public uint Readers { get; }
 
-    /// <summary>Copies the value as it is now. Does not count as a touch.</summary>
-    /// <param name="value">The value, which lasts until the next one is read or the visit ends.</param>
-    /// <param name="info">What belongs to it, which may be newer than <see cref="Info"/>.</param>
+    /// <summary>Copies the entry's current value. The read does not count as an access.</summary>
+    /// <param name="value">
+    /// The value. Valid until the next value is read or <see cref="IScanSink.Visit"/> returns.
+    /// </param>
+    /// <param name="info">
+    /// The metadata that matches <paramref name="value"/>, which may be newer than <see cref="Info"/>.
+    /// </param>
     /// <returns>
-    /// False if there is no entry any more, or its value is longer than <see cref="MaxCopiedValue"/>: pin that by its
-    /// key.
+    /// False if the entry no longer exists, or its value is longer than <see cref="MaxCopiedValue"/>. Use
+    /// <see cref="EntryStore.TryPin"/> for larger values.
     /// </returns>
     public bool TryReadValue(out ReadOnlySpan<byte> value, out EntryInfo info) =>
         _source.TryCopyValue(new EntryKey(Key), _now, out value, out info);

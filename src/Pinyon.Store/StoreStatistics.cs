@@ -2,63 +2,83 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store;
 
-/// <summary>What a store holds and what it has done since it was made. Counts never fall.</summary>
+/// <summary>
+/// A store's current size, and cumulative counts of its operations since it was created. The cumulative counts never
+/// decrease.
+/// </summary>
 /// <remarks>
-/// Every entry that ever came has gone for one of four reasons or is still there:
-/// <c>Entries = Writes − Replaced − Removed − Expired − Evicted</c>. Entries whose time is over count as there until
-/// they are met or reclaimed.
+/// Every written entry is either still stored or was removed for one of four reasons: <c>Entries = Writes − Replaced −
+/// Removed − Expired − Evicted</c>. An expired entry counts as stored until an operation encounters it or
+/// <see cref="EntryStore.Tick"/> removes it.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StoreStatistics
 {
-    /// <summary>Entries stored now.</summary>
+    /// <summary>The number of entries that are currently stored.</summary>
     public long Entries { get; init; }
 
-    /// <summary>Bytes charged to the budget now: keys, values, and all that it takes to keep them.</summary>
+    /// <summary>
+    /// The memory that is currently charged to the budget for keys, values and bookkeeping, in bytes.
+    /// </summary>
     public long Bytes { get; init; }
 
-    /// <summary>Reads so far.</summary>
+    /// <summary>The total number of reads: hits plus misses.</summary>
     public long Gets => Hits + Misses;
 
-    /// <summary>Reads that found their entry.</summary>
+    /// <summary>The number of reads that found an entry.</summary>
     public long Hits { get; init; }
 
-    /// <summary>Reads that did not.</summary>
+    /// <summary>The number of reads that found no entry.</summary>
     public long Misses { get; init; }
 
-    /// <summary>Values stored.</summary>
+    /// <summary>The number of successful writes.</summary>
     public long Writes { get; init; }
 
-    /// <summary>Entries replaced by a newer value.</summary>
+    /// <summary>The number of entries that were overwritten by a later write.</summary>
     public long Replaced { get; init; }
 
-    /// <summary>Entries removed by a caller.</summary>
+    /// <summary>The number of entries that callers removed explicitly.</summary>
     public long Removed { get; init; }
 
-    /// <summary>Entries that expired.</summary>
+    /// <summary>The number of entries that were removed because they had expired.</summary>
     public long Expired { get; init; }
 
-    /// <summary>Entries that had to go so that others fit.</summary>
+    /// <summary>The number of entries that were evicted to free space for other entries.</summary>
     public long Evicted { get; init; }
 
-    /// <summary>Writes refused because the value can never fit.</summary>
+    /// <summary>The number of writes that were rejected because the value was too large to fit.</summary>
     public long Refused { get; init; }
 
-    /// <summary>Tombstones kept now. They are no entries, and their bytes count.</summary>
+    /// <summary>
+    /// The number of tombstones that are currently stored. Tombstones count toward <see cref="Bytes"/> but not toward
+    /// <see cref="Entries"/>.
+    /// </summary>
     public long Tombstones { get; init; }
 
-    /// <summary>Tombstones that had to go before their time, so that a floor speaks for them.</summary>
+    /// <summary>
+    /// The number of tombstones that were dropped before they expired, for lack of space. Each of them raised a
+    /// tombstone watermark instead.
+    /// </summary>
     public long TombstonesDroppedEarly { get; init; }
 
     /// <summary>
-    /// The part of <see cref="Bytes"/> that drafts take, and pinned values whose entries are gone.
+    /// The part of <see cref="Bytes"/> that is used by uncommitted entries, and by values that are still pinned
+    /// although their entries have left the store.
     /// </summary>
     public long HeldBytes { get; init; }
 
-    /// <summary>With midpoint-lru: hits that brought an old entry to the front of the list.</summary>
-    /// <remarks>Reads take no lock, so the policy learns of hits later, and under load only of a sample.</remarks>
+    /// <summary>
+    /// With <see cref="EvictionPolicyKind.MidpointLru"/>, the number of hits that promoted an entry from the old
+    /// sublist to the front of the young sublist.
+    /// </summary>
+    /// <remarks>
+    /// Reads are lock-free, so the policy sees hits with a delay, and under load sees only a sample of them.
+    /// </remarks>
     public long MadeYoung { get; init; }
 
-    /// <summary>With midpoint-lru: hits that left an old entry in its place, because it had only just come.</summary>
+    /// <summary>
+    /// With <see cref="EvictionPolicyKind.MidpointLru"/>, the number of hits that did not promote an entry from the old
+    /// sublist because the entry was added too recently.
+    /// </summary>
     public long NotMadeYoung { get; init; }
 }

@@ -2,18 +2,25 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store;
 
-/// <summary>What comes with a write, a removal or a change of expiry besides the key and the value.</summary>
-/// <param name="Version">The entry's new version; with <see cref="Condition.IfNewer"/> also the contender.</param>
-/// <param name="Flags">A word of the caller's, kept as it is; a change of expiry leaves the old one.</param>
-/// <param name="ExpiresAt">
-/// When the entry's time to live ends, in milliseconds on the clock that the caller passes as <c>now</c>; 0 = never. A
-/// time that is over already is a valid one: the entry is gone at once.
+/// <summary>The metadata and the precondition for a write, a removal or an expiration change.</summary>
+/// <param name="Version">
+/// The entry's new version. With <see cref="Condition.IfNewer"/>, this version is also compared with the stored
+/// version.
 /// </param>
-/// <param name="Idle">The time to idle: milliseconds that the entry lives after its last touch; 0 = forever.</param>
-/// <param name="When">What must hold for the operation to take effect.</param>
+/// <param name="Flags">
+/// Caller-defined flags, which the store does not interpret. An expiration change keeps the existing flags.
+/// </param>
+/// <param name="ExpiresAt">
+/// The time at which the time to live ends, in milliseconds on the clock that the caller passes as <c>now</c>, or 0 for
+/// no time to live. A time in the past is valid and expires the entry immediately.
+/// </param>
+/// <param name="Idle">
+/// The time to idle: how long the entry lives after its last access, in milliseconds, or 0 for no limit.
+/// </param>
+/// <param name="When">The condition under which the operation is applied.</param>
 /// <param name="Expected">
-/// The version that <see cref="Condition.IfVersion"/> asks for. With <see cref="Condition.IfNewer"/>: the writer knows
-/// all removals below this version.
+/// With <see cref="Condition.IfVersion"/>, the version that the entry must have. With <see cref="Condition.IfNewer"/>,
+/// the writer asserts that it has seen all removals below this version, so a lower tombstone watermark is ignored.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriteOptions(
@@ -24,6 +31,9 @@ internal readonly record struct WriteOptions(
     Condition When = Condition.Always,
     ulong Expected = 0)
 {
-    /// <summary>A bit of the caller's, which costs no memory; a change of expiry leaves the old one.</summary>
+    /// <summary>
+    /// A caller-defined bit that is stored in the entry's header at no memory cost. An expiration change keeps the
+    /// existing bit.
+    /// </summary>
     public bool Mark { get; init; }
 }

@@ -2,11 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store;
 
-/// <summary>How a write, a removal or a change of expiry ended, and which version it left behind.</summary>
-/// <param name="Status">How it ended.</param>
+/// <summary>The outcome of a write, a removal or an expiration change, with the key's version afterwards.</summary>
+/// <param name="Status">The outcome of the operation.</param>
 /// <param name="CurrentVersion">
-/// The new version if something was stored; the version of what stays if nothing changed, which under
-/// <see cref="Condition.IfNewer"/> may be that of a tombstone or a floor; 0 if there is no entry.
+/// The new version if the operation stored something, the existing version if nothing changed, or 0 if the key has no
+/// entry. Under <see cref="Condition.IfNewer"/>, the existing version may be that of a tombstone or a tombstone
+/// watermark.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriteResult(WriteStatus Status, ulong CurrentVersion);

@@ -1,23 +1,23 @@
 namespace Pinyon.Store;
 
-/// <summary>How a write, a removal or a change of expiry ended.</summary>
+/// <summary>The outcome of a write, a removal or an expiration change.</summary>
 internal enum WriteStatus : byte
 {
-    /// <summary>The value, or the new expiry, is in force.</summary>
+    /// <summary>The value or the new expiration was stored.</summary>
     Stored,
 
-    /// <summary>There was an entry, and it is gone.</summary>
+    /// <summary>The entry existed and was removed.</summary>
     Removed,
 
     /// <summary>There was no entry to remove or to change.</summary>
     NotFound,
 
-    /// <summary>The condition did not hold; nothing changed.</summary>
+    /// <summary>The operation's <see cref="Condition"/> was not met, so nothing changed.</summary>
     ConditionFailed,
 
     /// <summary>
-    /// The value can never fit, or not beside the drafts and pinned values that callers hold at present; nothing
-    /// changed and nothing was evicted for it.
+    /// The value is too large for the store, or for the space that uncommitted entries and pinned values currently
+    /// leave free. Nothing was changed or evicted.
     /// </summary>
     TooLarge,
 }

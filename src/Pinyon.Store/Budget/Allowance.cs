@@ -1,8 +1,10 @@
 namespace Pinyon.Store.Budget;
 
-/// <summary>Bytes that all shards of a store may take together for one purpose. A single taker may take more, alone:
-/// else the greatest values of a small store could never be taken at all.</summary>
-/// <param name="limit">The most that several may take at once.</param>
+/// <summary>
+/// A thread-safe byte quota that all shards of a store share for one purpose, such as pinned values. A request may
+/// exceed the quota when nothing else is acquired; otherwise a small store could never grant its largest values.
+/// </summary>
+/// <param name="limit">The maximum number of bytes that concurrent requests may hold in total.</param>
 internal sealed class Allowance(long limit)
 {
     private long _taken;

@@ -4,13 +4,17 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>What an entry counts against the budget: its slots, and its share of the index.</summary>
-/// <param name="entries">The shard's entries.</param>
-/// <param name="countsEntries">Whether the policy counts entries instead of bytes.</param>
+/// <summary>
+/// Computes an entry's charge against the memory budget: the size of its blocks plus its share of the index. Also
+/// caches the key hash of the current eviction victim.
+/// </summary>
+/// <param name="entries">The accessor for the entries in the shard's memory.</param>
+/// <param name="countsEntries">Whether the eviction policy's capacity is a number of entries instead of bytes.</param>
 internal sealed class Charge(EntryMemory entries, bool countsEntries) : IEntryFacts
 {
     /// <summary>
-    /// A place in a bucket of 64 bytes for twelve, at most fifteen sixteenths full, and the directory.
+    /// The index memory that is charged to each entry, in bytes. It covers one of the 12 positions in a 64-byte bucket,
+    /// at a load factor of at most 15/16, and a share of the index directory.
     /// </summary>
     public const int IndexBytes = 7;
 
@@ -19,7 +23,9 @@ internal sealed class Charge(EntryMemory entries, bool countsEntries) : IEntryFa
 
     public static long Of(in SlotPlan plan, SizeClasses classes) => plan.Bytes(classes) + IndexBytes;
 
-    /// <summary>In bytes, whatever the policy counts.</summary>
+    /// <summary>
+    /// Returns the entry's charge in bytes, even if the eviction policy counts entries instead of bytes.
+    /// </summary>
     public int Bytes(uint entry)
     {
         EntryShape shape = entries.Shape(entry);
@@ -29,16 +35,22 @@ internal sealed class Charge(EntryMemory entries, bool countsEntries) : IEntryFa
 
     int IEntryFacts.Charge(uint entry) => countsEntries ? 1 : Bytes(entry);
 
-    /// <summary>The hash of an entry's key, remembered for <see cref="HashOfVictim"/>.</summary>
+    /// <summary>Computes the hash of an entry's key, and caches it for <see cref="HashOfVictim"/>.</summary>
     public ulong Hash(uint entry)
     {
         _hashed = entry;
         return _hash = entries.HashOf(entry);
     }
 
-    /// <summary>Forgets the remembered hash: its entry may have become another one.</summary>
+    /// <summary>
+    /// Clears the cached key hash before an eviction, because the cached entry's block may have been reused for another
+    /// key.
+    /// </summary>
     public void BeginEviction() => _hashed = 0;
 
-    /// <summary>The hash of what the policy chose; not computed again if the policy has asked for it.</summary>
+    /// <summary>
+    /// Returns the key hash of the entry that the eviction policy selected. Uses the cached hash if the policy already
+    /// computed it.
+    /// </summary>
     public ulong HashOfVictim(uint entry) => entry == _hashed ? _hash : entries.HashOf(entry);
 }

@@ -2,19 +2,25 @@ using System.Globalization;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>What the machine and the process's control groups leave it, as Linux reports in files.</summary>
-/// <param name="root">Where the file system begins; another one in tests.</param>
+/// <summary>
+/// Determines how much memory the process can still use on Linux, from <c>/proc/meminfo</c> and the limits of its
+/// control groups (cgroups).
+/// </summary>
+/// <param name="root">The root directory of the file system. Tests pass a temporary directory.</param>
 internal sealed class LinuxLimits(string root)
 {
-    // Reserving addresses always succeeds; the memory behind them comes page by page, and when the limit is reached the
-    // kernel ends the process. So the limits are asked beforehand. A group's limit holds for all groups below it, hence
-    // every group from the process's own up to the top counts. What the kernel keeps of files that were not used lately
-    // is counted as used, but it gives that back first.
+    // Returns the lowest amount of available memory among the machine and the process's cgroups.
+    //
+    // Reserving address space always succeeds. Physical memory is committed page by page, and the kernel kills the
+    // process when it reaches a limit, so the limits must be checked in advance. A cgroup's limit also applies to its
+    // descendants, so every cgroup from the process's own up to the root is checked. Inactive page cache is reported as
+    // used, but is treated as available here because the kernel reclaims it first.
     //
     //     /proc/self/cgroup   0::/some/group              version 2     /sys/fs/cgroup/some/group/memory.max
     //                         4:memory:/some/group        version 1     /sys/fs/cgroup/memory/some/group/memory.limit…
     //
-    // A container often sees its own group as the top: then the path does not exist, and the top itself is right.
+    // A container often sees its own cgroup as the root. In that case the listed path does not exist, and the root has
+    // the correct limit.
     public MemoryLeft Lowest()
     {
         long machine = NumberAfter("MemAvailable:", In("proc/meminfo")) * 1024 ?? long.MaxValue;
@@ -43,7 +49,7 @@ internal sealed class LinuxLimits(string root)
     private static long Left(string group, string limitFile, string usedFile, string fileBytes)
     {
         long? limit = NumberAfter("", Path.Combine(group, limitFile));
-        if (limit is null) return long.MaxValue;   // no such group, or "max"
+        if (limit is null) return long.MaxValue; // The cgroup does not exist, or its limit is "max" (unlimited).
         long used = NumberAfter("", Path.Combine(group, usedFile)) ?? 0;
         long files = NumberAfter(fileBytes, Path.Combine(group, "memory.stat")) ?? 0;
         return Math.Max(0, limit.Value - Math.Max(0, used - files));
@@ -51,7 +57,10 @@ internal sealed class LinuxLimits(string root)
 
     private static string Parent(string group) => group[..Math.Max(0, group.LastIndexOf('/'))];
 
-    /// <summary>The number behind a word at the beginning of a line; null if there is none.</summary>
+    /// <summary>
+    /// Returns the number that follows <paramref name="word"/> at the start of a line in <paramref name="file"/>, or
+    /// null if there is no such line. If <paramref name="word"/> is empty, the line must start with the number.
+    /// </summary>
     private static long? NumberAfter(string word, string file)
     {
         foreach (string line in LinesOf(file))

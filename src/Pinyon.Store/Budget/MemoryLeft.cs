@@ -2,18 +2,23 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>How much memory a process may still take, and what limits it.</summary>
-/// <param name="Bytes">The bytes left.</param>
-/// <param name="Source">What sets this limit, in words.</param>
+/// <summary>The amount of memory that the process can still use, and the source of that limit.</summary>
+/// <param name="Bytes">The available memory, in bytes.</param>
+/// <param name="Source">
+/// A description of the limit's source for error messages, such as "the machine" or a control group.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MemoryLeft(long Bytes, string Source)
 {
-    /// <summary>A node asks once for itself and once for each group, and the system takes half a millisecond.</summary>
+    /// <summary>
+    /// How long a measurement of the available memory is cached. Measuring takes about 0.5 ms, and a starting node
+    /// needs the result once for itself and once for each group.
+    /// </summary>
     private static readonly TimeSpan Fresh = TimeSpan.FromMilliseconds(50);
 
     private static Tuple<MemoryLeft, long>? _last;
 
-    /// <summary>What this process may still take.</summary>
+    /// <summary>The memory that this process can still use. The measurement is cached briefly.</summary>
     public static MemoryLeft Here
     {
         get
@@ -33,11 +38,12 @@ internal readonly record struct MemoryLeft(long Bytes, string Source)
         ? new LinuxLimits("/").Lowest()
         : new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, "the machine");
 
-    /// <exception cref="MemoryNotAvailableException">A budget that is more than that.</exception>
+    /// <summary>Throws if the available memory is less than <paramref name="budget"/> bytes.</summary>
+    /// <exception cref="MemoryNotAvailableException">The budget exceeds the available memory.</exception>
     public void ThrowIfLessThan(long budget)
     {
         if (budget <= Bytes) return;
         throw new MemoryNotAvailableException(
-            $"{nameof(StoreOptions.BudgetBytes)} asks for {budget} bytes, and {Source} has only {Bytes} left.");
+            $"{nameof(StoreOptions.BudgetBytes)} is {budget} bytes, but {Source} has only {Bytes} bytes available.");
     }
 }

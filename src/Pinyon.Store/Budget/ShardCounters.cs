@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>What a shard counts, under its lock.</summary>
+/// <summary>
+/// The mutable counters of one shard, which are summed to produce <see cref="StoreStatistics"/>. Guarded by the shard's
+/// lock.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ShardCounters
 {

@@ -9,13 +9,15 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>What one shard may take, and how it divides that.</summary>
-/// <param name="BudgetBytes">Everything it may take.</param>
-/// <param name="MaxValueBytes">The greatest value it accepts, if that fits.</param>
-/// <param name="MaxEntries">How many entries it may hold; 0 = as many as fit.</param>
-/// <param name="ShardBits">How many top bits of the hash have chosen it.</param>
-/// <param name="Eviction">The policy that chooses what it evicts.</param>
-/// <param name="FloorBytes">Its share of what the floors take.</param>
+/// <summary>The limits of one shard, and the sizes that are derived from its memory budget.</summary>
+/// <param name="BudgetBytes">The shard's total memory budget, in bytes.</param>
+/// <param name="MaxValueBytes">The maximum length of a value, in bytes. A value must also fit in the budget.</param>
+/// <param name="MaxEntries">The maximum number of entries in the shard, or 0 for as many as fit.</param>
+/// <param name="ShardBits">The number of top bits of a key's hash that select the shard.</param>
+/// <param name="Eviction">The shard's eviction policy.</param>
+/// <param name="FloorBytes">
+/// The shard's share of the memory that the store's tombstone watermarks use, in bytes.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ShardLimits(
     long BudgetBytes,
@@ -25,12 +27,16 @@ internal readonly record struct ShardLimits(
     EvictionPolicyKind Eviction = EvictionPolicyKind.Lru,
     long FloorBytes = 0)
 {
-    /// <summary>A shard's entries are counted in these, from small pages for a small shard to 64 KiB.</summary>
+    /// <summary>
+    /// The smallest page size of the slab allocator, in bytes. Small shards use this size, and larger shards use up to
+    /// <see cref="MaxPageBytes"/>.
+    /// </summary>
     public const int MinPageBytes = 4 << 10;
     public const int MaxPageBytes = 64 << 10;
 
     /// <summary>
-    /// What shards of one region may have together: as far as 32-bit references reach, and a little less.
+    /// The maximum total budget of the shards that share one <see cref="PageRegion"/>, in bytes: slightly less than the
+    /// 16 GiB that 32-bit references can address.
     /// </summary>
     public const long MaxRegionBytes = 15L << 30;
 
@@ -39,37 +45,47 @@ internal readonly record struct ShardLimits(
     private const int SmallEntry = 64;
     private const int WantedPages = 2048;
     private const int CommonEntry = 512;
-    private const int ObjectBytes = 8 << 10;   // the shard's objects, and the first page of its directory
+    // Estimated size of the shard's managed objects and the first page of its index directory.
+    private const int ObjectBytes = 8 << 10;
 
-    /// <summary>Of an entry that takes as much room as its key and value can.</summary>
+    /// <summary>
+    /// Write options that give an entry every optional header section. Used to compute the largest size that an entry
+    /// with a given key and value can have.
+    /// </summary>
     public static WriteOptions AllBlocks => new(Version: 1, Flags: 1, ExpiresAt: 1, Idle: 1);
 
     public int PageBytes => (int)Math.Clamp(
         (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / WantedPages)), MinPageBytes, MaxPageBytes);
 
-    /// <summary>What is taken whether there are entries or not.</summary>
+    /// <summary>The shard's fixed memory overhead in bytes, which it uses even when it has no entries.</summary>
     public long FixedBytes =>
         ObjectBytes + FloorBytes + TimerWheel.Bytes + HitRing.Bytes + HotKeySketch.Bytes
             + BudgetBytes / PageBytes * Unsafe.SizeOf<PageState>();
 
-    /// <summary>What all tombstones may take.</summary>
+    /// <summary>The maximum memory that the shard's tombstones may use in total, in bytes.</summary>
     public long TombstoneBytes => BudgetBytes / TombstoneShare;
 
-    /// <summary>What a policy's tables are made for to begin with; they grow, within the budget.</summary>
+    /// <summary>
+    /// The estimated number of entries in the shard, which sets the initial size of the eviction policy's tables. The
+    /// tables can grow within the budget.
+    /// </summary>
     public long ExpectedEntries =>
         MaxEntries > 0 ? Math.Min(MaxEntries, BudgetBytes / SmallEntry) : Math.Max(1, BudgetBytes / CommonEntry);
 
     public int Pages => (int)((BudgetBytes - FixedBytes) / PageBytes);
 
     /// <summary>
-    /// The directory of the index, as long as it becomes with the smallest entries and uneven intervals.
+    /// The address space to reserve for the index directory, in bytes. It is enough for a shard that is full of the
+    /// smallest entries, with unevenly split hash ranges.
     /// </summary>
     public long DirectoryBytes => Math.Max(
         MinPageBytes,
         (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / SmallestEntry / (IndexGroup.MaxEntries / 2)))
             * sizeof(ulong) * 8);
 
-    /// <summary>Whether an entry of such a size fits, if there is nothing else.</summary>
+    /// <summary>
+    /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.
+    /// </summary>
     public bool CanHold(int keyLength, int valueLength)
     {
         if (FixedBytes >= BudgetBytes) return false;

@@ -2,10 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Budget;
 
-/// <summary>What an entry, a tombstone or a draft adds to the accounts of its shard.</summary>
-/// <param name="Bytes">To the bytes, which the budget limits.</param>
+/// <summary>
+/// The amounts that an entry, a tombstone or an uncommitted entry adds to its shard's memory usage and to the eviction
+/// policy's total charge.
+/// </summary>
+/// <param name="Bytes">The memory that counts toward the shard's budget, in bytes.</param>
 /// <param name="Charged">
-/// To what the policy holds, in its own units; 0 for what the policy does not hold: tombstones and drafts.
+/// The charge against the eviction policy's capacity, in the policy's unit (bytes or entries). It is 0 for tombstones
+/// and uncommitted entries, which the policy does not track.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Weight(long Bytes, long Charged)

@@ -2,61 +2,73 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>Where the parts of an entry lie in native memory.</summary>
+/// <summary>
+/// Defines the binary layout of an entry in native memory: field offsets, header bits and optional sections.
+/// </summary>
 internal static class EntryLayout
 {
-    //  0          4                12         16         20
-    // ┌──────────┬────────────────┬──────────┬──────────┬┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬─────┬───────┐
-    // │ header   │ version        │ previous │ next     │ long  │ times │ idle  │ flags │ key │ value │
-    // └──────────┴────────────────┴──────────┴──────────┴┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴─────┴───────┘
-    //      4             8             4          4        12      16      16       4
+    // An entry has a fixed part of 20 bytes, up to four optional sections (dotted), the key and the value:
     //
-    // The header, from its lowest bit:
+    //    0          4                12         16         20
+    //   ┌──────────┬────────────────┬──────────┬──────────┬┄┄┄┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬┄┄┄┄┄┄┄┬─────┬───────┐
+    //   │ header   │ version        │ previous │ next     │ extended │ timer │ idle  │ flags │ key │ value │
+    //   └──────────┴────────────────┴──────────┴──────────┴┄┄┄┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴┄┄┄┄┄┄┄┴─────┴───────┘
+    //        4             8             4          4          12        16      16       4
     //
-    //     14 value length · 8 key length · 1 long · 1 times · 1 idle · 1 flags · 1 mark · 1 tombstone ·
-    //     4 the policy's own
+    // The header's bit fields, starting at the lowest bit:
     //
-    // "mark" is the caller's bit; "tombstone" says that this is no entry to readers, but what a removal left
-    // behind. Blocks of dotted lines are there only if their bit of the header is set:
+    //     14 value length · 8 key length · 1 extended · 1 timer · 1 idle · 1 flags · 1 marked · 1 tombstone ·
+    //     4 reserved for the eviction policy
     //
-    //     long    u32 value length, u16 key length, u16 0, u32 first piece: for a value or key that the header's bits
-    //             cannot hold, and for what goes on in pieces
-    //     times   i64 the end of its time, u32 next, u32 previous in the wheel's slot: for an entry whose time ends
-    //     idle    i64 the end of its time to live (0 = never), i64 its time to idle: for an entry with a time to idle
-    //     flags   u32 the caller's word, unless it is 0
+    // The six single bits are the entry's state. "marked" is the caller-defined bit. "tombstone" identifies the record
+    // of a removal, which readers treat as absent. An optional section is present only if its state bit is set:
     //
-    // So an entry without any of it costs 20 bytes, up to three more for the size of its slot, and its share of the
-    // index. Everything is aligned to four bytes: a 64-bit field may cross a line of the cache, and no reader trusts
-    // one before the sequence has shown that nothing changed since.
+    //     extended  u32 value length, u16 key length, u16 0, u32 first segment. Used if the key or value length does
+    //               not fit in the header, or the entry continues in segments.
+    //     timer     i64 expiration time, u32 next and u32 previous entry in the wheel bucket. Used if the entry expires.
+    //     idle      i64 end of the time to live (0 = never), i64 time to idle. Used if the entry has a time to idle.
+    //     flags     u32 caller-defined flags. Omitted if the flags are 0.
     //
-    // Key and value are one run of bytes, the payload. What is longer than the largest slot goes on in pieces:
+    // The overhead of an entry without optional sections is 20 bytes, plus up to 3 bytes of padding in its block, plus
+    // its share of the index. Fields are aligned to 4 bytes only, so a 64-bit field may span two cache lines and be
+    // read torn. A lock-free reader therefore trusts a field only after it has validated the shard's sequence lock.
     //
-    //     entry  [ … first piece │ first bytes ]      piece  [ u32 next │ u32 before │ next bytes ]  → piece → …
+    // The key and the value form one byte sequence, the payload. A payload that does not fit in the largest block
+    // continues in a doubly linked chain of segments:
     //
-    // "before" names what points to the piece, the entry or another piece, so that either can move.
+    //     entry [ … first segment │ first bytes ]  →  segment [ u32 next │ u32 previous │ more bytes ]  →  segment → …
+    //
+    // A segment's "previous" field refers to the entry or segment that points to it, so that compaction can move
+    // either.
 
-    /// <summary>32 bits; the top four are the policy's own.</summary>
+    /// <summary>
+    /// The byte offset of an entry's 32-bit header. The header's top four bits are reserved for the eviction policy.
+    /// </summary>
     public const int Header = 0;
 
-    /// <summary>64 bits, aligned to four bytes only.</summary>
+    /// <summary>The byte offset of an entry's 64-bit version, which is aligned to four bytes only.</summary>
     public const int Version = 4;
 
-    /// <summary>32 bits: the policy's link to the entry before.</summary>
+    /// <summary>The byte offset of the 32-bit link to the previous entry in the eviction policy's queue.</summary>
     public const int Previous = 12;
 
-    /// <summary>32 bits: the policy's link to the entry after.</summary>
+    /// <summary>The byte offset of the 32-bit link to the next entry in the eviction policy's queue.</summary>
     public const int Next = 16;
 
-    /// <summary>Where the parts begin that not every entry has, and then key and value.</summary>
+    /// <summary>
+    /// The byte offset at which an entry's optional sections start. The key and the value follow those sections.
+    /// </summary>
     public const int Rest = 20;
 
-    /// <summary>A reference counts in units of four bytes.</summary>
+    /// <summary>
+    /// The shift that converts a 32-bit entry reference to a byte offset. References count in units of four bytes.
+    /// </summary>
     public const int UnitBits = PageRegion.UnitBits;
 
-    /// <summary>The greatest value that any store takes.</summary>
+    /// <summary>The maximum length of a value in any store, in bytes.</summary>
     public const int MaxValue = 64 << 20;
 
-    /// <summary>How far up the policy's bits stand in the header.</summary>
+    /// <summary>The position of the lowest of the eviction policy's bits in the entry header.</summary>
     public const int PolicyShift = 28;
 
     public const int KeyLengthShift = 14;
@@ -77,15 +89,21 @@ internal static class EntryLayout
     public const int IdleBytes = 16;
     public const int FlagsBytes = 4;
 
-    /// <summary>Key length and first piece within the long block.</summary>
+    /// <summary>The byte offset of the key length within an entry's extended section.</summary>
     public const int LongKeyLength = 4;
     public const int LongPiece = 8;
 
-    /// <summary>What stands before the bytes of a piece.</summary>
+    /// <summary>
+    /// The size in bytes of a segment's header, which holds the links to the next and previous segments and precedes
+    /// the data.
+    /// </summary>
     public const int PieceHead = 8;
     public const int PieceBefore = 4;
 
-    /// <summary>Where the payload begins, for each state; mark and tombstone change nothing.</summary>
+    /// <summary>
+    /// A lookup table from an entry's state bits to the byte offset of its payload (key and value). The marked and
+    /// tombstone bits do not affect the offset.
+    /// </summary>
     public static ReadOnlySpan<byte> PayloadOffsets =>
     [
         20, 32, 36, 48, 36, 48, 52, 64, 24, 36, 40, 52, 40, 52, 56, 68,
@@ -94,6 +112,9 @@ internal static class EntryLayout
         20, 32, 36, 48, 36, 48, 52, 64, 24, 36, 40, 52, 40, 52, 56, 68,
     ];
 
-    /// <summary>Where a block begins: behind those of the lower state bits.</summary>
+    /// <summary>
+    /// Returns the byte offset of an optional section within an entry. Sections are stored in the order of their state
+    /// bits.
+    /// </summary>
     public static int BlockOffset(int state, int block) => PayloadOffsets[state & (block - 1)];
 }

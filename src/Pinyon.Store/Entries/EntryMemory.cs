@@ -7,13 +7,15 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>Reads and writes the fields of the entries in one shard's memory.</summary>
+/// <summary>
+/// Reads and writes the fields of entries in one shard's native memory, as defined by <see cref="EntryLayout"/>.
+/// </summary>
 /// <remarks>
-/// Safe against references and lengths that are nonsense only where it says so: a reader without a lock may be looking
-/// at a slot that has become something else.
+/// A lock-free reader may examine a block that has been freed and reused, and therefore see invalid references and
+/// lengths. Only members that are documented as safe tolerate such data.
 /// </remarks>
-/// <param name="memory">The range; references count from its start.</param>
-/// <param name="classes">How long payloads are cut.</param>
+/// <param name="memory">The shard's address range. Entry references are offsets from its start.</param>
+/// <param name="classes">The block sizes, which determine how large payloads are split into segments.</param>
 internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes)
 {
     private readonly byte* _origin = memory.Start;
@@ -24,7 +26,10 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
 
     public SizeClasses Classes => classes;
 
-    /// <summary>Referenced here, so that the addresses stay valid as long as this object lives.</summary>
+    /// <summary>
+    /// The address range that contains the entries. Holding this reference keeps the range mapped for the lifetime of
+    /// this object.
+    /// </summary>
     public Reservation Memory => memory;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -38,15 +43,23 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
 
     public ref ulong Version(uint entry) => ref Unsafe.AsRef<ulong>(At(entry) + EntryLayout.Version);
 
-    /// <summary>The end of its time. Only if it has times.</summary>
+    /// <summary>
+    /// Returns a reference to the entry's expiration time, in milliseconds. The entry must have a timer section.
+    /// </summary>
     public ref long EndsAt(uint entry) => ref Unsafe.AsRef<long>(Block(entry, EntryLayout.Times));
 
-    /// <summary>Its neighbours in its slot of the wheel. Only if it has times.</summary>
+    /// <summary>
+    /// Returns a reference to the link to the next entry in the same timer wheel bucket. The entry must have a timer
+    /// section.
+    /// </summary>
     public ref uint NextInSlot(uint entry) => ref *(uint*)(Block(entry, EntryLayout.Times) + 8);
 
     public ref uint PreviousInSlot(uint entry) => ref *(uint*)(Block(entry, EntryLayout.Times) + 12);
 
-    /// <summary>Its first piece; 0 = none. Only if it has the long block.</summary>
+    /// <summary>
+    /// Returns a reference to the link to the entry's first segment, which is 0 if there are no segments. The entry
+    /// must have an extended section.
+    /// </summary>
     public ref uint FirstPiece(uint entry) =>
         ref *(uint*)(Block(entry, EntryLayout.Long) + EntryLayout.LongPiece);
 
@@ -57,10 +70,13 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static int StateOf(uint header) => (int)(header >> EntryLayout.StateShift) & EntryLayout.StateMask;
 
-    /// <summary>Whether it is what a removal left behind.</summary>
+    /// <summary>Returns whether the entry is a tombstone, the record of a removed key.</summary>
     public bool IsTombstone(uint entry) => (StateOf(Header(entry)) & EntryLayout.Tombstone) != 0;
 
-    /// <summary>Its shape. Of a slot that has become something else, any shape, even with negative lengths.</summary>
+    /// <summary>
+    /// Reads the entry's key length, value length and state bits. If the block was reused concurrently, the result is
+    /// arbitrary and may have negative lengths.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public EntryShape Shape(uint entry)
     {
@@ -78,7 +94,7 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         return new(*(ushort*)(block + EntryLayout.LongKeyLength), *(int*)block, state);
     }
 
-    /// <summary>What is known of the entry besides its bytes.</summary>
+    /// <summary>Reads the entry's metadata: value length, version, flags and expiration.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public EntryInfo Info(uint entry, EntryShape shape)
     {
@@ -88,12 +104,18 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
             : FullInfo(entry, shape, version);
     }
 
-    /// <summary>The end of its time; never, if it has none.</summary>
+    /// <summary>
+    /// Returns the entry's expiration time in milliseconds, or <see cref="long.MaxValue"/> if the entry does not
+    /// expire.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long EndOf(uint entry) =>
         (StateOf(Header(entry)) & EntryLayout.Times) == 0 ? long.MaxValue : EndsAt(entry);
 
-    /// <summary>Whether the entry has this key. Safe with any reference; then the answer may be wrong.</summary>
+    /// <summary>
+    /// Returns whether the entry's key equals <paramref name="key"/>. Safe to call with an invalid reference, in which
+    /// case the result may be wrong.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool HasKey(uint entry, scoped ReadOnlySpan<byte> key)
     {
@@ -101,7 +123,7 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         byte* start = At(entry);
         if (Sse.IsSupported)
         {
-            // The value, most likely, is wanted next.
+            // Prefetch the following cache lines, because the caller will probably read the value next.
             Sse.Prefetch0(start + 64);
             Sse.Prefetch0(start + 128);
         }
@@ -117,7 +139,8 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
                 length);
     }
 
-    // Keys of 16 to 32 bytes, which most are, as two vectors that may overlap, and without a call.
+    // Compares two keys of equal length. Most keys have 16 to 32 bytes, and are compared inline as two 16-byte vectors
+    // that may overlap.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static bool AreEqual(byte* left, ref byte right, int length)
     {
@@ -132,13 +155,19 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     private static bool AreEqualAnyLength(byte* left, ref byte right, int length) =>
         new ReadOnlySpan<byte>(left, length).SequenceEqual(MemoryMarshal.CreateReadOnlySpan(ref right, length));
 
-    /// <summary>Copies as many bytes of the value as the target takes. Not if it has the long block.</summary>
+    /// <summary>
+    /// Copies the first bytes of the entry's value until <paramref name="target"/> is full. The entry must not have an
+    /// extended section.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void CopyShortValue(uint entry, EntryShape shape, Span<byte> target) =>
         new ReadOnlySpan<byte>(At(entry) + shape.PayloadOffset + shape.KeyLength, target.Length).CopyTo(target);
 
-    /// <summary>Fills the target with the value.</summary>
-    /// <returns>False if the slot has become something else.</returns>
+    /// <summary>
+    /// Copies the first bytes of the entry's value until <paramref name="target"/> is full, following segments if
+    /// necessary.
+    /// </summary>
+    /// <returns>False if the data ended early, which means that the block was reused concurrently.</returns>
     public bool TryCopyValue(uint entry, in EntryShape shape, Span<byte> target)
     {
         if (target.IsEmpty) return true;
@@ -153,7 +182,7 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         return payload.TryCopyTo(target);
     }
 
-    /// <summary>The hash of its key, made again.</summary>
+    /// <summary>Recomputes the hash of the entry's key from the stored key bytes.</summary>
     public ulong HashOf(uint entry)
     {
         EntryShape shape = Shape(entry);
@@ -162,7 +191,10 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         return key.Length == shape.KeyLength ? KeyHash.Of(key) : HashOfLongKey(entry, in shape);
     }
 
-    /// <summary>Writes everything but the links, the wheel's fields and the payload.</summary>
+    /// <summary>
+    /// Writes the entry's header, version and optional sections. Does not write the eviction policy's links, the timer
+    /// wheel's links or the payload.
+    /// </summary>
     public void WriteHead(uint entry, in EntryShape shape, scoped in WriteOptions options, long endsAt)
     {
         byte* start = At(entry);
@@ -190,7 +222,8 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         Unsafe.WriteUnaligned(block + 8, idle);
     }
 
-    // A key that goes on in a piece: tens of kilobytes, so the copy is the least of it.
+    // Hashes a key that spans several segments by copying it to a temporary buffer. Such a key has tens of kilobytes,
+    // so the copy adds little to the cost.
     private ulong HashOfLongKey(uint entry, in EntryShape shape)
     {
         byte[] key = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
@@ -200,7 +233,7 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         return hash;
     }
 
-    /// <summary>Gives an entry the policy's links and bits of another.</summary>
+    /// <summary>Copies the eviction policy's queue links and header bits from one entry to another.</summary>
     public void CopyLinks(uint from, uint to)
     {
         const uint BelowBits = (1u << EntryLayout.PolicyShift) - 1;

@@ -3,26 +3,36 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>What decides how much memory an entry takes, and how it is spread over slots.</summary>
-/// <param name="KeyLength">The key's length.</param>
-/// <param name="ValueLength">The value's length.</param>
-/// <param name="State">Which of the optional blocks it has, and the bits beside them.</param>
+/// <summary>
+/// The lengths and optional sections of an entry, which determine its size and the blocks that it occupies.
+/// </summary>
+/// <param name="KeyLength">The length of the key, in bytes.</param>
+/// <param name="ValueLength">The length of the value, in bytes.</param>
+/// <param name="State">
+/// The state bits of <see cref="EntryLayout"/>: one for each optional section, plus the marked and tombstone bits.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryShape(int KeyLength, int ValueLength, int State)
 {
-    /// <summary>What the quarter pieces leave free, so that what they do not take fits the entry's own slot.</summary>
+    /// <summary>
+    /// The number of bytes of a quarter-page segment that hold no payload. Segments are this much smaller than the
+    /// largest block, so that the remaining payload and the entry's header always fit in one block.
+    /// </summary>
     private const int QuarterSlack = 80;
 
     public int PayloadOffset => EntryLayout.PayloadOffsets[State];
 
     public int PayloadLength => KeyLength + ValueLength;
 
-    /// <summary>Whether there can be an entry of this shape; not so of a slot that has become something else.</summary>
+    /// <summary>
+    /// Whether the value length is in the valid range. It can be out of range if a lock-free reader read the shape from
+    /// a block that was reused concurrently.
+    /// </summary>
     public bool IsPossible => (uint)ValueLength <= EntryLayout.MaxValue;
 
     public bool Has(int block) => (State & block) != 0;
 
-    /// <summary>The shape of an entry that is about to be written.</summary>
+    /// <summary>Computes the shape of a new entry from its key length, value length and write options.</summary>
     public static EntryShape Of(int keyLength, int valueLength, scoped in WriteOptions options, SizeClasses classes)
     {
         int state = 0;
@@ -37,7 +47,8 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     }
 
     /// <summary>
-    /// How the entry is spread over slots: as many whole pages as it fills, then quarters, then its own slot.
+    /// Computes the blocks that the entry needs: as many full-page segments as the payload fills, then quarter-page
+    /// segments, and one block for the header and the remaining bytes.
     /// </summary>
     public SlotPlan Spread(SizeClasses classes)
     {

@@ -2,10 +2,15 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>Takes, fills, moves and frees all slots of an entry at once.</summary>
+/// <summary>
+/// Allocates, fills, moves and frees the memory blocks of an entry: its main block and its chain of segments.
+/// </summary>
 internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
 {
-    /// <summary>Takes the slots of an entry and chains its pieces. There must be room for the whole plan.</summary>
+    /// <summary>
+    /// Allocates an entry's main block and segments, links the segments, and returns the entry's reference. The caller
+    /// must have freed enough space for <paramref name="plan"/>.
+    /// </summary>
     public uint Take(in EntryShape shape, in SlotPlan plan)
     {
         uint entry = pages.Allocate(plan.SizeClass);
@@ -27,7 +32,7 @@ internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
         return entry;
     }
 
-    /// <summary>Writes key and value into an entry whose head is written.</summary>
+    /// <summary>Copies the key and the value into an entry whose header has already been written.</summary>
     public void Fill(uint entry, in EntryShape shape, scoped ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> value)
     {
         byte* start = entries.At(entry) + shape.PayloadOffset;
@@ -43,7 +48,7 @@ internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
         Fill(ref payload, value);
     }
 
-    /// <summary>Frees the entry's slot and its pieces.</summary>
+    /// <summary>Frees the entry's main block and all of its segments.</summary>
     public void Free(uint entry)
     {
         uint header = entries.Header(entry);
@@ -57,7 +62,10 @@ internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
         }
     }
 
-    /// <summary>Begins (1) or ends (-1) to keep an entry and its pieces where they are.</summary>
+    /// <summary>
+    /// Adjusts the pin count of the entry's main block and segments. Pass 1 to prevent compaction from moving the
+    /// blocks, and -1 to undo that.
+    /// </summary>
     public void KeepInPlace(uint entry, short change)
     {
         pages.KeepInPlace(entry, change);
@@ -68,7 +76,10 @@ internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
         }
     }
 
-    /// <summary>Copies an entry into another slot of its class, and mends what its piece knows of it.</summary>
+    /// <summary>
+    /// Copies an entry's main block to a new block of the same size class, updates the first segment's back link, and
+    /// returns the new reference. The old block is not freed.
+    /// </summary>
     public uint CopyEntry(uint from)
     {
         uint to = Copy(from);
@@ -78,7 +89,10 @@ internal sealed unsafe class EntrySlots(EntryMemory entries, SlotPages pages)
         return to;
     }
 
-    /// <summary>Moves a piece into another slot of its class, and mends its neighbours.</summary>
+    /// <summary>
+    /// Moves a segment to a new block of the same size class, updates the links of its neighbors, and frees the old
+    /// block.
+    /// </summary>
     public void MovePiece(uint from)
     {
         uint to = Copy(from);

@@ -1,7 +1,11 @@
 namespace Pinyon.Store.Entries;
 
-/// <summary>Walks over an entry's key and value, part by part.</summary>
-/// <remarks>Safe in a slot that has become something else: then it ends early, or gives nonsense.</remarks>
+/// <summary>
+/// Reads an entry's payload (the key followed by the value) sequentially, across its main block and segments.
+/// </summary>
+/// <remarks>
+/// Safe to use on a block that was reused concurrently. In that case the reader ends early or returns garbage.
+/// </remarks>
 internal unsafe ref struct PayloadReader
 {
     private readonly EntryMemory _entries;
@@ -28,7 +32,10 @@ internal unsafe ref struct PayloadReader
         _piece = plan.HasPieces ? entries.FirstPiece(entry) : 0;
     }
 
-    /// <summary>The next bytes, at most a number of them; empty at the end.</summary>
+    /// <summary>
+    /// Returns the next contiguous run of up to <paramref name="atMost"/> payload bytes and advances past it. Returns
+    /// an empty span at the end of the payload.
+    /// </summary>
     public ReadOnlySpan<byte> Next(int atMost)
     {
         if (_part.IsEmpty) EnterPiece();
@@ -47,8 +54,8 @@ internal unsafe ref struct PayloadReader
         }
     }
 
-    /// <summary>Fills the target with the next bytes.</summary>
-    /// <returns>False if there were fewer.</returns>
+    /// <summary>Copies the next payload bytes into <paramref name="target"/> until it is full.</summary>
+    /// <returns>False if the payload ended before the target was full.</returns>
     public bool TryCopyTo(Span<byte> target)
     {
         while (!target.IsEmpty)
@@ -62,7 +69,14 @@ internal unsafe ref struct PayloadReader
         return true;
     }
 
-    /// <summary>The order of the given bytes against as many next ones: 0 if they are equal.</summary>
+    /// <summary>
+    /// Compares <paramref name="bytes"/> lexicographically with the same number of payload bytes, and advances the
+    /// reader.
+    /// </summary>
+    /// <returns>
+    /// A negative number if <paramref name="bytes"/> sorts first, 0 if the bytes are equal, and a positive number
+    /// otherwise.
+    /// </returns>
     public int CompareWith(scoped ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
@@ -79,12 +93,21 @@ internal unsafe ref struct PayloadReader
 
     private void EnterPiece()
     {
-        if (_pages + _quarters == 0 || _piece == 0 || !_entries.IsWithin(_piece)) return;
-        int length = _pages > 0
-            ? EntryShape.FullPieceData(_entries.Classes)
-            : EntryShape.QuarterPieceData(_entries.Classes);
-        if (_pages > 0) _pages--;
-        else _quarters--;
+        if (_pages + _quarters == 0) return;
+        if (_piece == 0 || !_entries.IsWithin(_piece)) return;
+
+        int length;
+        if (_pages > 0)
+        {
+            length = EntryShape.FullPieceData(_entries.Classes);
+            _pages--;
+        }
+        else
+        {
+            length = EntryShape.QuarterPieceData(_entries.Classes);
+            _quarters--;
+        }
+
         _part = new(_entries.At(_piece) + EntryLayout.PieceHead, length);
         _piece = _entries.NextPiece(_piece);
     }

@@ -2,17 +2,23 @@ using System.Buffers;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>A run of bytes in a shard's memory, until its owner disposes it.</summary>
-/// <param name="entries">Kept, so that the addresses stay valid.</param>
-/// <param name="start">The first byte.</param>
-/// <param name="length">How many there are.</param>
+/// <summary>
+/// Exposes one contiguous segment of a value in a shard's native memory as <see cref="Memory{T}"/>. Access throws after
+/// the segment is disposed.
+/// </summary>
+/// <param name="entries">The shard's memory. Holding this reference keeps the addresses mapped.</param>
+/// <param name="start">The address of the segment's first byte.</param>
+/// <param name="length">The length of the segment, in bytes.</param>
 internal sealed unsafe class PieceMemory(EntryMemory entries, byte* start, int length) : MemoryManager<byte>
 {
     private readonly EntryMemory _entries = entries;
     private readonly byte* _start = start;
     private bool _isClosed;
 
-    /// <summary>The pieces of a value. Under the lock, and only while they are kept in place.</summary>
+    /// <summary>
+    /// Returns the segments of an entry's value, in order. The caller must hold the shard's lock, and the entry must
+    /// stay pinned or uncommitted while the segments are in use.
+    /// </summary>
     public static PieceMemory[] Of(EntryMemory entries, uint entry)
     {
         EntryShape shape = entries.Shape(entry);
@@ -36,7 +42,7 @@ internal sealed unsafe class PieceMemory(EntryMemory entries, byte* start, int l
         return new(_start, length);
     }
 
-    // Native memory stays where it is.
+    // The garbage collector never moves native memory, so this only returns a pointer.
     public override MemoryHandle Pin(int elementIndex = 0)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)elementIndex, (uint)length, nameof(elementIndex));
@@ -46,7 +52,7 @@ internal sealed unsafe class PieceMemory(EntryMemory entries, byte* start, int l
 
     public override void Unpin()
     {
-        // Nothing was done to pin it.
+        // Native memory needs no pinning, so there is nothing to undo.
     }
 
     protected override void Dispose(bool disposing) => _isClosed = true;

@@ -3,33 +3,43 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Entries;
 
-/// <summary>The slots that one entry takes.</summary>
-/// <param name="SizeClass">The class of its own slot.</param>
-/// <param name="Inline">How many bytes of the payload, from its beginning, lie in its own slot.</param>
-/// <param name="Quarters">Pieces of a quarter page.</param>
-/// <param name="Pages">Pieces of a whole page; they come first.</param>
+/// <summary>
+/// The memory blocks that one entry needs: a main block and, for a large payload, additional segments.
+/// </summary>
+/// <param name="SizeClass">The size class of the entry's main block.</param>
+/// <param name="Inline">The number of leading payload bytes that are stored in the main block.</param>
+/// <param name="Quarters">The number of quarter-page segments.</param>
+/// <param name="Pages">The number of full-page segments, which precede the quarter-page segments.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SlotPlan(int SizeClass, int Inline, int Quarters, int Pages)
 {
-    // One for its own slot, one for the index, two for an index that grew and is about to shrink.
+    // The pages that an entry needs besides its segments: one for its main block, one for the index, and two for an
+    // index that has grown and has not shrunk yet.
     private const int SparePages = 4;
 
-    /// <summary>No slot at all: what is taken already, and needs a place in the index only.</summary>
+    /// <summary>
+    /// A plan without any blocks, for an entry whose memory is already allocated and that only needs space in the
+    /// index.
+    /// </summary>
     public static SlotPlan None => new(-1, 0, 0, 0);
 
     public bool HasPieces => Quarters + Pages > 0;
 
-    /// <summary>All bytes of its slots.</summary>
+    /// <summary>Returns the total size of the plan's blocks, in bytes.</summary>
     public long Bytes(SizeClasses classes) =>
         classes.SlotBytes(SizeClass) + (long)Quarters * classes.LargestSlot + (long)Pages * classes.PageBytes;
 
-    /// <summary>Whether it fits a number of pages beside the smallest index.</summary>
+    /// <summary>Returns whether the entry and an otherwise empty index fit in the given number of pages.</summary>
     public bool FitsAlone(int pages) => Pages + (Quarters + 3) / 4 + SparePages <= pages;
 
-    /// <summary>The pages to cut anew at most before all its slots can be taken.</summary>
+    /// <summary>
+    /// Returns the maximum number of new pages that allocating the plan's blocks requires, given the allocator's free
+    /// blocks.
+    /// </summary>
     public int PagesNeeded(SlotPages pages)
     {
         int quarters = Math.Max(0, Quarters - pages.FreeSlots(pages.Classes.QuarterPiece));
-        return Pages + (quarters + 3) / 4 + (SizeClass < 0 || pages.FreeSlots(SizeClass) > 0 ? 0 : 1);
+        bool mainBlockNeedsPage = SizeClass >= 0 && pages.FreeSlots(SizeClass) <= 0;
+        return Pages + (quarters + 3) / 4 + (mainBlockNeedsPage ? 1 : 0);
     }
 }

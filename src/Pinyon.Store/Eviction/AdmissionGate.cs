@@ -1,20 +1,25 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>Decides whether a candidate takes the place of the next victim of the main part.</summary>
+/// <summary>
+/// The admission policy of W-TinyLFU: decides whether an entry that leaves the window (the candidate) replaces the next
+/// eviction victim of the main region.
+/// </summary>
 internal struct AdmissionGate
 {
-    // Both gates admit a candidate that was requested more often than the victim. They differ where counts cannot tell:
+    // Both modes admit a candidate that was requested more often than the victim. They differ when the frequencies are
+    // not decisive:
     //
-    //     lenient   three requests always win. The main part keeps up with what is popular now; in a loop, where every
-    //               key reaches three, it churns like LRU.
-    //     strict    a tie is lost, so that part of a loop stays. What was popular once would stay too; therefore every
-    //               second candidate that is known and loses turns a clock hand: the victim loses one of its
-    //               counts and goes to the far end of the main part. An entry that is hit before the hand comes around
-    //               again has lost nothing; one that is not is beaten after a turn or two.
+    //     lenient   A candidate with three requests is always admitted. The main region follows current popularity,
+    //               but in a looping workload every key reaches three requests, and the cache churns like LRU.
+    //     strict    The candidate loses a tie, so part of a loop stays cached. Formerly popular entries would stay too,
+    //               so every second rejected candidate with at least two requests advances a CLOCK hand: the victim's
+    //               frequency is decremented, and the victim moves to the front of the main region. An entry that is
+    //               hit before the hand returns loses nothing; any other entry is evicted after one or two rounds.
     //
-    // The hand moves half as fast as such candidates come, so it meets an entry twice between two hits only in loops of
-    // more than three times the cache, whose keys the sketch forgets anyway.
-    // (The hand: Corbató, "A Paging Experiment with the Multics System", 1968.)
+    // The hand advances at half the rate of such candidates. It therefore passes an entry twice between two hits only
+    // in loops of more than three times the cache size, whose keys the frequency sketch forgets anyway.
+    //
+    // Source of CLOCK: Corbató, "A Paging Experiment with the Multics System", 1968.
     private const int KnownTimes = 2;
     private const int TurnEvery = 2;
 
@@ -24,11 +29,18 @@ internal struct AdmissionGate
 
     public bool IsStrict { get; set; }
 
-    /// <summary>Decides one contest, given how often each of the two was requested lately.</summary>
+    /// <summary>
+    /// Decides whether to admit a candidate to the main region or to retain the victim, given the recent request
+    /// frequency of each.
+    /// </summary>
     public Contest Hold(int candidate, int victim)
     {
-        if (candidate > victim || (!IsStrict && candidate == FrequencySketch.Most)) return Contest.Admit;
-        if (!IsStrict || candidate < KnownTimes || --_untilTurn > 0) return Contest.Reject;
+        if (candidate > victim) return Contest.Admit;
+        if (!IsStrict) return candidate == FrequencySketch.Most ? Contest.Admit : Contest.Reject;
+        if (candidate < KnownTimes) return Contest.Reject;
+
+        _untilTurn--;
+        if (_untilTurn > 0) return Contest.Reject;
         _untilTurn = TurnEvery;
         return Contest.RejectAndAge;
     }

@@ -1,14 +1,20 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>How a candidate for the main part and the next victim there part.</summary>
+/// <summary>
+/// The decision of <see cref="AdmissionGate"/> between a candidate from the W-TinyLFU window and the main region's next
+/// eviction victim.
+/// </summary>
 internal enum Contest
 {
-    /// <summary>The candidate goes.</summary>
+    /// <summary>The candidate is evicted, and the main region's victim stays in the cache.</summary>
     Reject,
 
-    /// <summary>The candidate goes; the victim loses a count and its place at the end.</summary>
+    /// <summary>
+    /// The candidate is evicted. The main region's victim stays, but its frequency is decremented and it moves to the
+    /// front of the protected queue.
+    /// </summary>
     RejectAndAge,
 
-    /// <summary>The victim goes, the candidate takes its place.</summary>
+    /// <summary>The candidate enters the main region, and the main region's victim is evicted.</summary>
     Admit,
 }

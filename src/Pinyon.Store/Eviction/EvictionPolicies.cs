@@ -2,7 +2,9 @@ using System.Collections.Frozen;
 
 namespace Pinyon.Store.Eviction;
 
-/// <summary>The names of the policies, and how each is made.</summary>
+/// <summary>
+/// Maps the names of eviction policies to <see cref="EvictionPolicyKind"/> values, and creates the policies.
+/// </summary>
 internal static class EvictionPolicies
 {
     private static readonly (string Name, EvictionPolicyKind Kind)[] Table =
@@ -16,18 +18,23 @@ internal static class EvictionPolicies
     private static readonly FrozenDictionary<string, EvictionPolicyKind> Kinds =
         Table.ToFrozenDictionary(row => row.Name, row => row.Kind, StringComparer.Ordinal);
 
-    /// <summary>All names in the order in which people should read them: the default first.</summary>
+    /// <summary>The names of all eviction policies in display order, with the default policy first.</summary>
     public static IReadOnlyList<string> Names { get; } = [.. Table.Select(row => row.Name)];
 
-    /// <summary>Finds the policy of a name, which is in lower case.</summary>
+    /// <summary>
+    /// Converts a lowercase policy name such as <c>lru</c> to its <see cref="EvictionPolicyKind"/>. Returns false if
+    /// the name is unknown.
+    /// </summary>
     public static bool TryParse(string name, out EvictionPolicyKind kind) => Kinds.TryGetValue(name, out kind);
 
-    /// <summary>Makes a policy for a shard.</summary>
-    /// <param name="kind">Which.</param>
-    /// <param name="entries">The entries of the shard.</param>
-    /// <param name="capacity">What it may hold, in the units of the charges.</param>
-    /// <param name="expectedEntries">About how many entries that will be: the size of its tables to begin with.</param>
-    /// <param name="midpoint">The knobs of midpoint-lru; null for the defaults.</param>
+    /// <summary>Creates the eviction policy for one shard.</summary>
+    /// <param name="kind">The policy to create.</param>
+    /// <param name="entries">The accessor for the shard's entries.</param>
+    /// <param name="capacity">The maximum total charge, in bytes or entries.</param>
+    /// <param name="expectedEntries">
+    /// The estimated number of entries, which sets the initial size of the policy's tables.
+    /// </param>
+    /// <param name="midpoint">The settings for midpoint LRU, or null for the defaults.</param>
     internal static IEvictionPolicy Create(
         EvictionPolicyKind kind,
         PolicyEntries entries,
@@ -40,6 +47,6 @@ internal static class EvictionPolicies
                 new MidpointLruPolicy(entries, capacity, expectedEntries, midpoint ?? new()),
             EvictionPolicyKind.S3Fifo => new S3FifoPolicy(entries, capacity, expectedEntries),
             EvictionPolicyKind.WTinyLfu => new WTinyLfuPolicy(entries, capacity, expectedEntries),
-            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "no such policy"),
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown eviction policy."),
         };
 }

@@ -1,17 +1,25 @@
 namespace Pinyon;
 
-/// <summary>Which policy chooses what a full store evicts.</summary>
+/// <summary>The algorithm that selects the entries to evict when a store is full.</summary>
 public enum EvictionPolicyKind : byte
 {
-    /// <summary>A window, an admission by frequency, and shadow caches that steer them: the default.</summary>
+    /// <summary>
+    /// Adaptive W-TinyLFU, the default: an LRU window for new entries, followed by admission based on request
+    /// frequency. The policy tunes itself to the workload.
+    /// </summary>
     WTinyLfu,
 
-    /// <summary>Least recently used.</summary>
+    /// <summary>Evicts the least recently used entry.</summary>
     Lru,
 
-    /// <summary>Least recently used with InnoDB's midpoint.</summary>
+    /// <summary>
+    /// LRU with midpoint insertion, as in InnoDB's buffer pool: new entries start in the middle of the list, so a scan
+    /// does not evict frequently used entries.
+    /// </summary>
     MidpointLru,
 
-    /// <summary>Three first-in-first-out queues.</summary>
+    /// <summary>
+    /// S3-FIFO: uses three FIFO queues (small, main and ghost) to quickly evict entries that are used only once.
+    /// </summary>
     S3Fifo,
 }

@@ -2,10 +2,13 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.Store.Eviction;
 
-/// <summary>A small map from numbers other than 0 to plain values, in two flat arrays.</summary>
+/// <summary>
+/// A compact open-addressing hash table from non-zero 32-bit keys to unmanaged values, stored in two arrays.
+/// </summary>
 /// <remarks>
-/// Linear probing; what leaves is closed up behind it, so that no grave stays. Grows by a quarter when seven eighths
-/// are full, and allocates at no other time. A key's home is its hash scaled to the size, so any size will do.
+/// The table uses linear probing with backward-shift deletion, so it needs no deletion markers. It grows by a quarter
+/// when it is 7/8 full, and allocates at no other time. A key's home index is its hash scaled to the capacity, so the
+/// capacity need not be a power of two.
 /// </remarks>
 internal sealed class FlatTable<TValue>
     where TValue : unmanaged
@@ -19,7 +22,7 @@ internal sealed class FlatTable<TValue>
     private int _most;
     private int _count;
 
-    /// <summary>Makes room for as many as are expected.</summary>
+    /// <summary>Creates a table that can hold <paramref name="expected"/> items without growing.</summary>
     public FlatTable(long expected) => Allocate(expected + expected / 7 + 1);
 
     public long Bytes
@@ -33,7 +36,7 @@ internal sealed class FlatTable<TValue>
         }
     }
 
-    /// <summary>How many places there are, empty ones too.</summary>
+    /// <summary>The number of positions in the table, including empty ones.</summary>
     public int Places => _keys.Length;
 
     public bool TryGet(uint key, out TValue value)
@@ -43,7 +46,7 @@ internal sealed class FlatTable<TValue>
         return _keys[at] != 0;
     }
 
-    /// <summary>What stands in a place, if something does.</summary>
+    /// <summary>Gets the key and value at a position in the table. Returns false if the position is empty.</summary>
     public bool TryGetAt(int place, out uint key, out TValue value)
     {
         key = _keys[place];
@@ -76,7 +79,7 @@ internal sealed class FlatTable<TValue>
         if (_keys[hole] == 0) return false;
         for (int next = After(hole); _keys[next] != 0; next = After(next))
         {
-            // A key with its home behind the hole, going around, stays where it is.
+            // Skip a key whose home index is after the hole in probe order: moving it would make it unreachable.
             if (Steps(Home(_keys[next]), next) < Steps(hole, next)) continue;
             _keys[hole] = _keys[next];
             _values[hole] = _values[next];

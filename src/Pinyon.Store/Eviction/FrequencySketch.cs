@@ -3,29 +3,32 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Eviction;
 
-/// <summary>Estimates how often a key was requested lately: 0, 1, 2, or 3 and more times.</summary>
+/// <summary>
+/// A count-min sketch that estimates how often a key was requested recently: 0, 1, 2, or at least 3 times.
+/// </summary>
 internal sealed unsafe class FrequencySketch
 {
-    // A count-min sketch of two-bit counters, two for each key. Both counters of a key lie in one block of 64 bytes, a
-    // cache line:
+    // Each key maps to two 2-bit counters. Both are in the same 64-byte block, so an operation touches one cache line:
     //
-    //     block  [ 128 counters, one for each key │ 128 counters, one for each key ]      estimate = the smaller one
+    //     block  [ 128 counters, a key uses one │ 128 counters, a key uses one ]      estimate = the smaller counter
     //
-    // A counter is raised only as far as its key's estimate requires; a greater one belongs to another key too. Counts
-    // fade: a hand goes over the blocks, and halves all counters of the next one after every RaisesPerFade steps by
-    // which something was raised. So the sketch is always about equally full, however many different keys there are;
-    // there is no pause in which all of it is halved, and both counters of a key are halved together.
+    // Updates are conservative: a counter is raised only up to the key's new estimate, because a higher counter is
+    // shared with another key. Counters age incrementally: after every IncrementsPerAging increments, a CLOCK hand
+    // halves all counters of the next block. This keeps the sketch about equally full for any number of distinct keys,
+    // avoids a pause to halve the whole sketch, and halves both counters of a key together.
     //
-    // Three is enough: AdmissionGate tells nothing beyond three recent requests apart, and small counters mean more
-    // of them. On the traces two bits did better than four at every size, even with endless memory.
+    // A maximum of three is enough, because AdmissionGate does not distinguish higher frequencies, and smaller counters
+    // allow more counters. On the benchmark traces, 2-bit counters beat 4-bit counters at every size, even with
+    // unlimited memory.
     //
-    // A key's block is its fingerprint scaled to the number of blocks, so that a larger sketch can take over the
-    // counts: a new block lies within an old one or across two, and takes the greater of their counters. The memory of
-    // the smaller sketch goes back to the system at once, because both are mappings of their own.
-    // (Cormode & Muthukrishnan 2005; Einziger, Friedman & Manes, "TinyLFU", ACM ToS 2017; Estan & Varghese 2002 for
-    // raising only the smaller one.)
+    // A key's block index is its fingerprint scaled to the number of blocks, so a larger sketch can inherit the counts:
+    // each new block covers part of one or two old blocks, and takes the maximum of their counters. Each sketch has its
+    // own memory mapping, so the smaller sketch's memory returns to the operating system immediately.
+    //
+    // Sources: Cormode & Muthukrishnan 2005 (count-min sketch); Einziger, Friedman & Manes, "TinyLFU", ACM ToS 2017;
+    // Estan & Varghese 2002 (conservative update).
 
-    /// <summary>The greatest count: this many, or more.</summary>
+    /// <summary>The frequency at which the sketch's counters saturate. It means "this many requests or more".</summary>
     public const int Most = 3;
 
     private const int BlockBytes = 64;
@@ -41,9 +44,13 @@ internal sealed unsafe class FrequencySketch
     private uint _hand;
     private int _untilFade = RaisesPerFade;
 
-    /// <summary>Begins with room for a number of entries; <see cref="Fit"/> makes more.</summary>
-    /// <param name="entries">How many.</param>
-    /// <param name="entriesPerBlock">How many share 64 bytes: more take less, and blur each other.</param>
+    /// <summary>
+    /// Creates a sketch that is sized for the given number of cache entries. <see cref="Fit"/> enlarges it later.
+    /// </summary>
+    /// <param name="entries">The expected number of entries in the cache.</param>
+    /// <param name="entriesPerBlock">
+    /// The number of entries that share a 64-byte block. A higher number uses less memory but causes more collisions.
+    /// </param>
     public FrequencySketch(long entries, int entriesPerBlock)
     {
         _entriesPerBlock = entriesPerBlock;
@@ -54,11 +61,16 @@ internal sealed unsafe class FrequencySketch
 
     public long Bytes => (long)_blocks * BlockBytes;
 
-    /// <summary>The part of a key's hash by which it is known here.</summary>
+    /// <summary>
+    /// Derives the 32-bit fingerprint that identifies a key in the sketch from the key's 64-bit hash.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static uint Print(ulong hash) => (uint)((hash * 0x9E37_79B9_7F4A_7C15) >> 32);
 
-    /// <summary>Grows by an eighth at least if there are more entries than it was made for.</summary>
+    /// <summary>
+    /// Grows the sketch by at least one eighth if it is too small for <paramref name="entries"/> entries. Existing
+    /// counts are preserved.
+    /// </summary>
     public void Fit(long entries)
     {
         if (entries <= (long)_blocks * _entriesPerBlock) return;
@@ -79,7 +91,7 @@ internal sealed unsafe class FrequencySketch
         _blocks = blocks;
     }
 
-    /// <summary>About how often the key was requested, at most <see cref="Most"/>.</summary>
+    /// <summary>Returns the estimated number of recent requests for a key, from 0 to <see cref="Most"/>.</summary>
     public int Estimate(uint print)
     {
         ulong* block = BlockOf(print);
@@ -87,12 +99,12 @@ internal sealed unsafe class FrequencySketch
         return Math.Min(Read(block, first), Read(block, second));
     }
 
-    /// <summary>The key was requested once more.</summary>
+    /// <summary>Increments a key's estimated request frequency, up to <see cref="Most"/>.</summary>
     public void Count(uint print) => Remember(print, Math.Min(Estimate(print) + 1, Most));
 
-    /// <summary>The key was requested at least this many times.</summary>
-    /// <param name="print">The key.</param>
-    /// <param name="times">At most <see cref="Most"/>.</param>
+    /// <summary>Raises a key's estimated request frequency to at least <paramref name="times"/>.</summary>
+    /// <param name="print">The key's fingerprint.</param>
+    /// <param name="times">The minimum frequency to record, at most <see cref="Most"/>.</param>
     public void Remember(uint print, int times)
     {
         ulong* block = BlockOf(print);
@@ -116,8 +128,8 @@ internal sealed unsafe class FrequencySketch
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int Read(ulong* block, int place) => (int)(block[place >> 5] >> ((place & 31) * 2)) & Most;
 
-    /// <summary>Raises a counter to a number, unless it is there.</summary>
-    /// <returns>By how much.</returns>
+    /// <summary>Raises a counter to <paramref name="times"/>, unless it is already at least that high.</summary>
+    /// <returns>The amount by which the counter increased.</returns>
     private static int Raise(ulong* block, int place, int times)
     {
         int by = Math.Max(times - Read(block, place), 0);
@@ -125,7 +137,7 @@ internal sealed unsafe class FrequencySketch
         return by;
     }
 
-    /// <summary>The greater of each pair of counters.</summary>
+    /// <summary>Returns the element-wise maximum of two words that each pack 32 two-bit counters.</summary>
     private static ulong Greater(ulong a, ulong b)
     {
         ulong highA = a >> 1 & LowBits;

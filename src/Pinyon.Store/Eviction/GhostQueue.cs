@@ -2,25 +2,31 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.Store.Eviction;
 
-/// <summary>The keys that left last, by 32 bits of their hashes; the oldest is forgotten first.</summary>
+/// <summary>
+/// A bounded FIFO queue of the 32-bit fingerprints of recently evicted keys, with constant-time lookup. When the queue
+/// is full, the oldest fingerprint is dropped.
+/// </summary>
 internal sealed class GhostQueue
 {
-    // A ring of fingerprints in the order of leaving, and a table that finds a fingerprint's place in it. 8.8 bytes for
-    // a key, all of them allocated at once.
+    // A ring buffer stores the fingerprints in eviction order, and a hash table maps each fingerprint to its index in
+    // the ring. Together they use 8.8 bytes per key, all allocated up front.
     //
-    //     ring     … │ print │ print │ 0 │ print │ …     0: taken out, a hole
-    //                  ▲ oldest              ▲ next
-    //     table    buckets of 16 slots of 32 bits: [ upper bits of the print │ place in the ring + 1 ]     0: free
+    //     ring     … │ fingerprint │ fingerprint │ 0 │ fingerprint │ …      0: a hole left by a removal
+    //                  ▲ oldest                                      ▲ next
+    //     table    buckets of 16 cells of 32 bits: [ upper bits of the fingerprint │ ring index + 1 ]     0: free
     //
-    // A key has two buckets, one line of the processor's cache each, and stands in the one that was emptier; if both
-    // are full, one of those there goes to its other bucket. So seven eighths of the slots can be in use, and nothing
-    // has to move when one is freed. Should all of those be full too, one key is forgotten early. A slot need not hold
-    // all bits of a fingerprint: the ring does.
+    // Each key has two candidate buckets of one cache line each, and is inserted into the emptier one. If both are
+    // full, one resident key moves to its own alternative bucket. This allows a load factor of 7/8, and a removal moves
+    // nothing. If all alternative buckets are full too, one key is dropped early. A cell needs only part of the
+    // fingerprint, because the ring has all of its bits.
     //
-    // Holes take room in the ring, and it has a sixteenth more than keys. When it is full, the holes next to the oldest
-    // keys are closed by moving those before them up: on average sixteen keys for a hole, a part of a millisecond at
-    // the worst. Two keys in 2^32 look alike: a stranger is then taken for a ghost.
-    // (Two buckets: Azar, Broder, Karlin & Upfal, "Balanced Allocations", 1994; Dietzfelbinger & Weidling 2007.)
+    // Holes use space in the ring, so the ring is 1/16 larger than the capacity. When the ring is full, the holes
+    // nearest to the oldest keys are closed by shifting the older keys forward. That moves 16 keys per hole on average,
+    // and takes a fraction of a millisecond at worst. Two keys have the same fingerprint with a probability of 2^-32,
+    // in which case a new key is mistaken for a recently evicted one.
+    //
+    // Sources of two-choice hashing: Azar, Broder, Karlin & Upfal, "Balanced Allocations", 1994; Dietzfelbinger &
+    // Weidling 2007.
     private const int SlotsPerBucket = 16;
     private const int UsedPerBucket = 14;
     private const int OfRoomForHoles = 16;
@@ -35,21 +41,23 @@ internal sealed class GhostQueue
     private long _first;
     private long _next;
 
-    /// <summary>Makes room for a number of keys; <see cref="Resize"/> changes it.</summary>
+    /// <summary>
+    /// Creates a queue that holds up to <paramref name="room"/> keys. <see cref="Resize"/> changes the capacity.
+    /// </summary>
     public GhostQueue(long room)
     {
         Room = (int)Math.Clamp(room, 1, MostRoom);
         Allocate();
     }
 
-    /// <summary>How many keys it remembers.</summary>
+    /// <summary>The maximum number of evicted keys that the queue holds.</summary>
     public int Room { get; private set; }
 
     public int Count { get; private set; }
 
     public long Bytes => (long)(_ring.Length + _slots.Length) * sizeof(uint);
 
-    /// <summary>Remembers a key that leaves now.</summary>
+    /// <summary>Records a key that was just evicted, dropping the oldest key if the queue is full.</summary>
     public void Add(ulong hash)
     {
         uint print = Print(hash);
@@ -59,10 +67,13 @@ internal sealed class GhostQueue
         Append(print);
     }
 
-    /// <summary>Whether the key was there; it is not any more.</summary>
+    /// <summary>Removes a key from the queue, and returns whether the key was present.</summary>
     public bool Take(ulong hash) => Take(Print(hash));
 
-    /// <summary>Changes how many keys it remembers; allocates only if they are more than ever before.</summary>
+    /// <summary>
+    /// Changes the queue's capacity, dropping the oldest keys if necessary. Allocates only if the capacity exceeds all
+    /// earlier capacities.
+    /// </summary>
     public void Resize(long room)
     {
         int wanted = (int)Math.Clamp(room, 1, MostRoom);
@@ -118,7 +129,10 @@ internal sealed class GhostQueue
         if (print != 0) Take(print);
     }
 
-    /// <summary>Closes the holes next to the oldest keys, or forgets one if they are far away.</summary>
+    /// <summary>
+    /// Frees a position in the full ring buffer by closing the holes nearest to the oldest keys. If the first hole is
+    /// too far away, drops the oldest key instead.
+    /// </summary>
     private void MakePlace()
     {
         int live = 0;
@@ -155,7 +169,9 @@ internal sealed class GhostQueue
     private int BucketOf(uint mixed) =>
         (int)((ulong)mixed * (uint)(_slots.Length / SlotsPerBucket) >> 32) * SlotsPerBucket;
 
-    /// <summary>Where a fingerprint stands in the table; negative if nowhere.</summary>
+    /// <summary>
+    /// Returns the index of the hash table cell for a fingerprint, or -1 if the fingerprint is not in the queue.
+    /// </summary>
     private int Find(uint print)
     {
         int slot = FindIn(FirstBucket(print), print);
@@ -188,7 +204,10 @@ internal sealed class GhostQueue
         return slot < 0 ? slot : bucket + slot;
     }
 
-    /// <summary>Empties a slot of a full bucket: the first whose key finds room in its other bucket.</summary>
+    /// <summary>
+    /// Frees a cell in a full bucket by moving one key to its alternative bucket, and returns the cell's index. If no
+    /// key can move, drops the bucket's first key.
+    /// </summary>
     private int EmptySlotIn(int bucket)
     {
         for (int slot = bucket; slot < bucket + SlotsPerBucket; slot++)

@@ -1,11 +1,17 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>What a policy may ask about an entry beyond its links. A shard answers, or the table of a test.</summary>
+/// <summary>
+/// Provides an eviction policy with an entry's charge and key hash, which are computed instead of stored. Implemented
+/// by the shard and by test fixtures.
+/// </summary>
 internal interface IEntryFacts
 {
-    /// <summary>What the entry counts against the policy's capacity: bytes, or 1 where entries are counted.</summary>
+    /// <summary>
+    /// Returns the entry's charge against the eviction policy's capacity: its size in bytes, or 1 if the capacity is a
+    /// number of entries.
+    /// </summary>
     int Charge(uint entry);
 
-    /// <summary>The hash of the entry's key, computed again from the key: expensive, for eviction paths only.</summary>
+    /// <summary>Recomputes the hash of the entry's key. This is expensive, so call it only when evicting.</summary>
     ulong Hash(uint entry);
 }

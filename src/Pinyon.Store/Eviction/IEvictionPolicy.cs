@@ -1,55 +1,75 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>Chooses which entry of a shard goes when there is no more room. One object per shard.</summary>
+/// <summary>Selects the entries to evict when a shard is full. Each shard has its own policy instance.</summary>
 /// <remarks>
-/// Always called under the shard's lock. The shard calls <see cref="Evict"/> until a new entry fits, and only then adds
-/// it: so an entry is never the victim of its own write. It may also be called while <see cref="Charged"/> is well
-/// within <see cref="Capacity"/>, because memory in pages can run out earlier than the sum of the charges; and
-/// <see cref="Charged"/> may exceed <see cref="Capacity"/>, by one entry that is alone or in a simulator that adds
-/// first. <c>now</c> is the caller's clock in milliseconds.
+/// <para>
+/// All members are called while the shard's lock is held. The shard calls <see cref="Evict"/> until a new entry fits
+/// and only then calls <see cref="Add"/>, so a write never evicts its own entry. The <c>now</c> parameters are the
+/// caller's clock in milliseconds.
+/// </para>
+/// <para>
+/// <see cref="Evict"/> may be called while <see cref="Charged"/> is well below <see cref="Capacity"/>, because
+/// fragmentation can exhaust the pages first. <see cref="Charged"/> may exceed <see cref="Capacity"/> if a single entry
+/// is larger than the capacity, or in a simulator that adds before it evicts.
+/// </para>
 /// </remarks>
 internal interface IEvictionPolicy
 {
-    /// <summary>How much it may hold, in the units of the charges. May change a little while running.</summary>
+    /// <summary>
+    /// The maximum total charge of the policy's entries, in bytes or entries. The shard may adjust the capacity
+    /// slightly at run time.
+    /// </summary>
     long Capacity { get; set; }
 
-    /// <summary>The sum of the charges of what it holds.</summary>
+    /// <summary>The total charge of all entries that the policy tracks, in bytes or entries.</summary>
     long Charged { get; }
 
     /// <summary>
-    /// Native or managed bytes that the policy takes beyond the entries' own links: part of the budget.
+    /// The native and managed memory that the policy's own data structures use, in bytes. It counts toward the budget,
+    /// and excludes the links that are stored in the entries.
     /// </summary>
     long OverheadBytes { get; }
 
-    /// <summary>A new entry; its links are undefined, its bits 0.</summary>
+    /// <summary>
+    /// Starts tracking a newly stored entry. The entry's queue links are uninitialized, and its policy bits are 0.
+    /// </summary>
     void Add(uint entry, ulong hash, long now);
 
     /// <summary>
-    /// A read, or a write that did not change the charge. Comes late, and not always: readers are lossy.
+    /// Records an access to an entry: a read, or a write that did not change the entry's charge. Reads are buffered, so
+    /// they are reported with a delay and some are dropped.
     /// </summary>
     void Hit(uint entry, ulong hash, long now);
 
-    /// <summary>A read that found nothing.</summary>
+    /// <summary>Records a read of a key that has no entry.</summary>
     void Miss(ulong hash);
 
-    /// <summary>The entry goes for a reason other than eviction: removed, or expired.</summary>
+    /// <summary>Stops tracking an entry that was removed or has expired. Not called for evicted entries.</summary>
     void Remove(uint entry, ulong hash);
 
-    /// <summary>The entry was written again and its charge is another now; counts as one touch.</summary>
-    /// <param name="entry">The entry, which has its new charge.</param>
-    /// <param name="oldCharge">The charge before.</param>
-    /// <param name="hash">The hash of its key.</param>
-    /// <param name="now">The caller's clock.</param>
+    /// <summary>
+    /// Records that an entry was overwritten and its charge changed. The write also counts as one access.
+    /// </summary>
+    /// <param name="entry">The entry, which already has its new charge.</param>
+    /// <param name="oldCharge">The entry's charge before the write.</param>
+    /// <param name="hash">The hash of the entry's key.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     void Resize(uint entry, int oldCharge, ulong hash, long now);
 
-    /// <summary>The entry's bytes, links and bits included, were copied elsewhere: mends what points to it.</summary>
+    /// <summary>
+    /// Updates the policy's references to an entry that was copied, with its links and policy bits, from block
+    /// <paramref name="from"/> to block <paramref name="to"/>.
+    /// </summary>
     void Move(uint from, uint to);
 
-    /// <summary>Chooses an entry and unlinks it; the caller frees it.</summary>
-    /// <returns>The victim; 0 if there is none.</returns>
+    /// <summary>Selects an entry to evict and stops tracking it. The caller frees the entry's memory.</summary>
+    /// <returns>The evicted entry, or 0 if the policy has no entries.</returns>
     uint Evict(long now);
 
-    /// <summary>Walks over everything and adds a sentence for each fault. For tests.</summary>
-    /// <returns>The entries it holds.</returns>
+    /// <summary>
+    /// Verifies the policy's data structures, and adds a message to <paramref name="faults"/> for each inconsistency.
+    /// Intended for tests.
+    /// </summary>
+    /// <returns>All entries that the policy tracks.</returns>
     IReadOnlyCollection<uint> Check(ICollection<string> faults);
 }

@@ -4,19 +4,19 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Chooses a share of all keys by their fingerprints, and tells how many entries a cache for these keys alone should
-/// have to behave like the real one.
+/// Selects a fraction of all keys by fingerprint, and computes the capacity that a shadow cache for those keys needs in
+/// order to behave like the real cache.
 /// </summary>
 internal sealed class KeySample
 {
-    // A key is in the sample if its fingerprint, mixed, is below a threshold. (Waldspurger et al., "Cache Modeling and
-    // Optimization using Miniature Simulations", USENIX ATC 2017.)
+    // A key is sampled if its mixed fingerprint is below a threshold. Source: Waldspurger et al., "Cache Modeling and
+    // Optimization using Miniature Simulations", USENIX ATC 2017.
     //
-    // The threshold promises a share of the keys, and chance gives a few more or fewer: of a loop of 1,020 keys a
-    // sample of an eighth has 128 ± 11. A miniature of 125 entries then holds the whole loop, or much less of it than
-    // the real cache of 1,000. So the miniature is scaled by the share of those keys that are in the
-    // cache now. To know it for every threshold, the entries of the cache are counted by bands of the mixed
-    // fingerprint, four to each power of two; a threshold is always the edge of a band.
+    // The threshold sets only the expected fraction of keys. For example, a 1/8 sample of a loop of 1,020 keys has 128
+    // ± 11 keys. A shadow cache of 125 entries would then hold either the whole loop or much less of it than the real
+    // cache of 1,000 entries does. The shadow cache is therefore scaled by the actual fraction of currently cached keys
+    // that are sampled. To know that fraction for any threshold, the cached keys are counted in bands of the mixed
+    // fingerprint, with four bands per power of two. A threshold is always a band boundary.
     //
     //     mixed fingerprint   0 ─ … ─┬─ 2^30 ─┬┬┬─ 2^31 ──┬──┬──┬── 2^32
     //     band                  …    │ 11 … 8 │ 7 … 4     3  2  1  0
@@ -33,11 +33,11 @@ internal sealed class KeySample
     private long _all;
     private long _sampled;
 
-    /// <summary>Whether a key is in the sample.</summary>
+    /// <summary>Returns whether the key with the given fingerprint is in the sample.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool Has(uint print) => print * Spread < _threshold;
 
-    /// <summary>A key entered the cache.</summary>
+    /// <summary>Updates the counts of cached keys after a key was added to the real cache.</summary>
     public void Enter(uint print)
     {
         _all++;
@@ -45,7 +45,7 @@ internal sealed class KeySample
         _residents[BandOf(print)]++;
     }
 
-    /// <summary>A key left the cache.</summary>
+    /// <summary>Updates the counts of cached keys after a key was removed from the real cache.</summary>
     public void Leave(uint print)
     {
         _all--;
@@ -53,9 +53,12 @@ internal sealed class KeySample
         _residents[BandOf(print)]--;
     }
 
-    /// <summary>Makes the sample as large as fits a miniature, unless it is nearly so.</summary>
-    /// <param name="entries">How many entries the real cache has room for.</param>
-    /// <param name="most">How many the miniature should have.</param>
+    /// <summary>
+    /// Sets the sampling rate to the highest rate at which the sampled entries fit in a shadow cache. Keeps the current
+    /// rate if the sample fits and fills more than half of the shadow cache.
+    /// </summary>
+    /// <param name="entries">The capacity of the real cache, in entries.</param>
+    /// <param name="most">The maximum capacity of the shadow cache, in entries.</param>
     public void Fit(long entries, int most)
     {
         double expected = Expected(entries, _firstBand);
@@ -66,7 +69,10 @@ internal sealed class KeySample
         _sampled = _residents.AsSpan(_firstBand).ToArray().Sum(count => (long)count);
     }
 
-    /// <summary>How many entries the miniature of a cache with room for so many should have.</summary>
+    /// <summary>
+    /// Returns the capacity that a shadow cache needs to simulate a real cache of <paramref name="entries"/> entries at
+    /// the current sampling rate.
+    /// </summary>
     public int Scaled(long entries) =>
         (int)(_all < FewestForShare ? Expected(entries, _firstBand) : (double)entries * _sampled / _all);
 
@@ -79,7 +85,10 @@ internal sealed class KeySample
         return (eighths << (Octaves - LowestWithTwoBits)) >> (firstBand / BandsPerOctave);
     }
 
-    /// <summary>The octave from the top, and the two bits below the leading one, from the top too.</summary>
+    /// <summary>
+    /// Returns the index of the band that contains a key's mixed fingerprint. Band 0 has the highest values. The
+    /// position of the leading one bit selects a group of four bands, and the next two bits select the band.
+    /// </summary>
     private static int BandOf(uint print)
     {
         uint mixed = (print * Spread) | 1;

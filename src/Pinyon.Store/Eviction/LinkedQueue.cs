@@ -2,21 +2,24 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon.Store.Eviction;
 
-/// <summary>A list of entries by their own links: newcomers at the front, the next to leave at the back.</summary>
+/// <summary>
+/// An intrusive doubly linked list of entries, whose links are stored in the entries themselves. Entries are added at
+/// the front and evicted from the back.
+/// </summary>
 internal sealed class LinkedQueue(PolicyEntries entries, string name)
 {
     private readonly string _name = name;
     private readonly PolicyEntries _entries = entries;
 
-    /// <summary>The entry that came last; 0 if the queue is empty.</summary>
+    /// <summary>The most recently added or accessed entry, or 0 if the queue is empty.</summary>
     public uint Front { get; private set; }
 
-    /// <summary>The entry that is next to leave; 0 if the queue is empty.</summary>
+    /// <summary>The oldest entry, which is the next eviction candidate, or 0 if the queue is empty.</summary>
     public uint Back { get; private set; }
 
     public int Count { get; private set; }
 
-    /// <summary>The sum of the charges.</summary>
+    /// <summary>The total charge of the entries in the queue, in bytes or entries.</summary>
     public long Charged { get; private set; }
 
     public void PushFront(uint entry) => PushFront(entry, _entries.Charge(entry));
@@ -48,7 +51,7 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
         Charged -= charge;
     }
 
-    /// <summary>Brings an entry of the queue to the front.</summary>
+    /// <summary>Moves an entry that is already in the queue to the front.</summary>
     public void Touch(uint entry)
     {
         if (entry == Front) return;
@@ -56,10 +59,16 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
         LinkFront(entry);
     }
 
-    /// <summary>Accounts for an entry of the queue that has another charge now.</summary>
+    /// <summary>
+    /// Updates the queue's total charge after the charge of one of its entries changed from
+    /// <paramref name="oldCharge"/>.
+    /// </summary>
     public void Recharge(uint entry, int oldCharge) => Charged += _entries.Charge(entry) - oldCharge;
 
-    /// <summary>Mends the neighbours of an entry of the queue whose bytes, links included, are now elsewhere.</summary>
+    /// <summary>
+    /// Updates the links of an entry's neighbors after the entry was copied, with its links, to the block
+    /// <paramref name="to"/>.
+    /// </summary>
     public void Moved(uint to)
     {
         uint before = _entries.Previous(to);
@@ -70,7 +79,10 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
         else _entries.Previous(after) = to;
     }
 
-    /// <summary>Walks from front to back, adds each entry to what was seen, and a sentence for each fault.</summary>
+    /// <summary>
+    /// Verifies the queue's links and totals. Adds each entry to <paramref name="seen"/>, and adds a message to
+    /// <paramref name="faults"/> for each inconsistency.
+    /// </summary>
     public void Check(HashSet<uint> seen, ICollection<string> faults)
     {
         int count = 0;
@@ -80,18 +92,18 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
         {
             if (!seen.Add(entry))
             {
-                faults.Add($"{_name}: entry {entry} stands there twice, or elsewhere too");
+                faults.Add($"{_name}: entry {entry} is linked twice, or is also in another queue");
                 return;
             }
 
-            if (_entries.Previous(entry) != before) faults.Add($"{_name}: broken before {entry}");
+            if (_entries.Previous(entry) != before) faults.Add($"{_name}: entry {entry} has a wrong back link");
             count++;
             charged += _entries.Charge(entry);
         }
 
-        if (before != Back) faults.Add($"{_name}: does not end at its back");
-        if (count != Count) faults.Add($"{_name}: holds {count} entries, and counts {Count}");
-        if (charged != Charged) faults.Add($"{_name}: holds {charged}, and has charged {Charged}");
+        if (before != Back) faults.Add($"{_name}: the last linked entry is not the queue's back");
+        if (count != Count) faults.Add($"{_name}: {count} entries are linked, but the count is {Count}");
+        if (charged != Charged) faults.Add($"{_name}: the charges sum to {charged}, not {Charged}");
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -1,9 +1,9 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>Least recently used: the victim is the entry unused for longest.</summary>
+/// <summary>The least recently used (LRU) eviction policy: evicts the entry whose last access is oldest.</summary>
 internal sealed class LruPolicy(PolicyEntries entries) : IEvictionPolicy
 {
-    private readonly LinkedQueue _uses = new(entries, "uses");
+    private readonly LinkedQueue _uses = new(entries, "lru");
 
     public long Capacity { get; set; }
 
@@ -17,7 +17,7 @@ internal sealed class LruPolicy(PolicyEntries entries) : IEvictionPolicy
 
     public void Miss(ulong hash)
     {
-        // What was not there has no place in the order of use.
+        // Misses do not affect the LRU order.
     }
 
     public void Remove(uint entry, ulong hash) => _uses.Remove(entry);

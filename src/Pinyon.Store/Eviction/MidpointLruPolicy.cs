@@ -1,26 +1,32 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>Least recently used with a midpoint, by the rule of InnoDB's buffer pool.</summary>
+/// <summary>
+/// An LRU eviction policy with midpoint insertion, modeled on InnoDB's buffer pool. New entries start in the middle of
+/// the list, so a scan does not evict frequently used entries.
+/// </summary>
 internal sealed class MidpointLruPolicy : IEvictionPolicy
 {
-    // One list in two parts; the old part is 3/8 of it, give or take a tolerance. A new entry enters in the middle, so
-    // that a scan flows through the old part only. A hit brings an old entry to the very front, but only if it has been
-    // there for a while (a scan asks for a row of the same page many times within a moment). A young entry moves to the
-    // front only if it has drifted out of the first quarter of the young part, told by the evictions since its last
-    // move. Before the first eviction nothing moves: there is room for all (MidpointSettings.MovesWhileFilling).
+    // The LRU list has a young and an old sublist. The old sublist holds 3/8 of the entries, within a tolerance. New
+    // entries are inserted at the midpoint, so a scan passes through the old sublist only. A hit promotes an old entry
+    // to the front of the young sublist, but only after a minimum age, because a scan often reads the same item several
+    // times in quick succession. A hit moves a young entry to the front only if the entry has drifted out of the first
+    // quarter of the young sublist, which is estimated from the number of evictions since its last move. Until the
+    // first eviction, all entries fit and hits move nothing (see MidpointSettings.MovesWhileFilling).
     //
     //        ┌─────────────── young (5/8) ───────────────┬─────── old (3/8) ───────┐
-    //  front │ first quarter │                           │                         │ back ──► victim
+    //   front│ first quarter │                           │                         │ back ──► victim
     //        └───────────────┴───────────────────────────┴─────────────────────────┘
-    //          hit: stays      hit: to the front           hit: to the front if it came PromotionMilliseconds ago
+    //          hit: stays      hit: to the front           hit: to the front if older than PromotionMilliseconds
     //                                                    ▲
     //                                                new entries
     //
-    // The two parts are two queues here, and the midpoint moves by handing an entry from the end of one to the other.
-    // The midpoint is looked at when an entry has come, been removed or become young; with one too many it waits until
-    // the victim is gone. Times and eviction counts do not fit an entry's bits; they stand in a table (MidpointStamps).
-    // (mysql/mysql-server storage/innobase/buf/buf0lru.cc and buf0buf.cc; the manual's "Making the Buffer Pool Scan
-    // Resistant".)
+    // Each sublist is a separate queue, and the midpoint moves by transferring entries between their adjacent ends. The
+    // midpoint is rebalanced after an entry is added, removed or promoted. While the policy is over capacity,
+    // rebalancing waits until the victim is evicted. Insertion times and eviction counts do not fit in an entry's
+    // policy bits, so they are stored in MidpointStamps.
+    //
+    // Sources: mysql/mysql-server storage/innobase/buf/buf0lru.cc and buf0buf.cc; "Making the Buffer Pool Scan
+    // Resistant" in the MySQL manual.
     private const int OldBit = 1;
     private const int MaxTolerance = 20;
 
@@ -32,11 +38,13 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     private long _evictions;
     private int _tolerance = 1;
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="entries">The entries of the shard.</param>
-    /// <param name="capacity">What it may hold.</param>
-    /// <param name="expectedEntries">How many entries that will be; its table grows if it was too few.</param>
-    /// <param name="settings">The knobs.</param>
+    /// <summary>Creates an empty midpoint LRU policy.</summary>
+    /// <param name="entries">The accessor for the shard's entries.</param>
+    /// <param name="capacity">The maximum total charge, in bytes or entries.</param>
+    /// <param name="expectedEntries">
+    /// The estimated number of entries. The stamp table grows if the estimate is too low.
+    /// </param>
+    /// <param name="settings">The size of the old sublist and the minimum age for promotion.</param>
     public MidpointLruPolicy(PolicyEntries entries, long capacity, long expectedEntries, MidpointSettings settings)
     {
         _entries = entries;
@@ -53,7 +61,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         set
         {
             field = value;
-            if (Charged <= value) Balance();   // what Add left undone, because something was about to go
+            // Rebalance the sublists now, because Add skips that step while the policy is over capacity.
+            if (Charged <= value) Balance();
         }
     }
 
@@ -61,13 +70,15 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
 
     public long OverheadBytes => _stamps.Bytes;
 
-    /// <summary>How many hits brought an old entry to the front.</summary>
+    /// <summary>
+    /// The number of hits that promoted an entry from the old sublist to the front of the young sublist.
+    /// </summary>
     public long MadeYoung { get; private set; }
 
-    /// <summary>How many hits found an old entry, but too early.</summary>
+    /// <summary>The number of hits on entries in the old sublist that were added too recently to be promoted.</summary>
     public long NotMadeYoung { get; private set; }
 
-    /// <summary>How many entries are in the old part.</summary>
+    /// <summary>The number of entries in the old sublist.</summary>
     public int OldCount => _old.Count;
 
     private int Count => _young.Count + _old.Count;
@@ -81,7 +92,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         double room = (double)Capacity * Count / Math.Max(Charged, 1);
         _tolerance = (int)Math.Clamp(room / 50, 1, MaxTolerance);
 
-        // With one too many the midpoint would hand the newcomer over to the young part: the last is about to go.
+        // Do not rebalance while over capacity. An old entry is about to be evicted, and rebalancing before that would
+        // move the new entry into the young sublist.
         if (Charged <= Capacity) Balance();
     }
 
@@ -114,7 +126,7 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
 
     public void Miss(ulong hash)
     {
-        // What was not there has no place in the list.
+        // Misses do not affect the LRU order.
     }
 
     public void Remove(uint entry, ulong hash) => Remove(entry);
@@ -151,17 +163,22 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     {
         HashSet<uint> seen = [];
         _young.Check(seen, faults);
-        if (seen.Any(entry => PartOf(entry) == _old)) faults.Add("an entry of the young part says it is old");
+        if (seen.Any(entry => PartOf(entry) == _old)) faults.Add("the young sublist has an entry marked as old");
         _old.Check(seen, faults);
-        if (seen.Count(entry => PartOf(entry) == _old) != _old.Count) faults.Add("an entry of the old part says no");
+        int markedOld = seen.Count(entry => PartOf(entry) == _old);
+        if (markedOld != _old.Count) faults.Add("the old sublist has an entry marked as young");
         _stamps.Check(seen, faults);
-        if (Math.Abs(_old.Count - _settings.OldOf(seen.Count)) > _tolerance) faults.Add("the midpoint is off");
+        int deviation = Math.Abs(_old.Count - _settings.OldOf(seen.Count));
+        if (deviation > _tolerance) faults.Add("the length of the old sublist is outside its tolerance");
         return seen;
     }
 
     private LinkedQueue PartOf(uint entry) => _entries.GetBits(entry) == OldBit ? _old : _young;
 
-    /// <summary>Brings the midpoint back to where it should be, if it is off by more than the tolerance.</summary>
+    /// <summary>
+    /// Moves entries between the young and old sublists until the old sublist's length is within the tolerance of its
+    /// target.
+    /// </summary>
     private void Balance()
     {
         int wanted = _settings.OldOf(Count);

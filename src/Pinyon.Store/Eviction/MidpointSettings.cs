@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>The knobs of <see cref="MidpointLruPolicy"/>, with InnoDB's defaults.</summary>
+/// <summary>The settings of <see cref="MidpointLruPolicy"/>. The defaults are those of InnoDB.</summary>
 internal sealed record MidpointSettings
 {
     public const int DefaultOldPercent = 37;
@@ -9,27 +9,31 @@ internal sealed record MidpointSettings
     private const int ThreeEighths = Whole * 3 / 8;
 
     /// <summary>
-    /// How much of the list is its old part, in percent, 5 to 95; innodb_old_blocks_pct. The default of 37 stands for
-    /// exactly three eighths, as it does there. Higher gives new entries longer to be asked for again, at the expense
-    /// of those that were.
+    /// The percentage of the LRU list that forms the old sublist, where new entries start: 5 to 95, like
+    /// <c>innodb_old_blocks_pct</c>. As in InnoDB, the default of 37 means exactly 3/8. A higher value gives new
+    /// entries more time to be requested again, but leaves less space for promoted entries.
     /// </summary>
     public int OldPercent { get; init; } = DefaultOldPercent;
 
     /// <summary>
-    /// How long after its arrival a hit makes an old entry young, in milliseconds; innodb_old_blocks_time. 0 makes it
-    /// young at once. Higher resists scans that ask twice, at the expense of what is hot only for a moment; it must be
-    /// well below the time that an entry spends in the old part, or nothing ever becomes young.
+    /// The minimum age in milliseconds at which a hit promotes an entry from the old sublist to the young sublist, like
+    /// <c>innodb_old_blocks_time</c>. With 0, the first hit promotes the entry.
     /// </summary>
+    /// <remarks>
+    /// A higher value resists scans that read each key twice, but does not promote entries that are hot only briefly.
+    /// The value must be well below the time that an entry spends in the old sublist, or no entry is ever promoted.
+    /// </remarks>
     public int PromotionMilliseconds { get; init; } = 1000;
 
     /// <summary>
-    /// Whether hits move entries before the first eviction too. In InnoDB they do not, nor by default here: nothing
-    /// has to go yet. True knows earlier what is asked for, and moves it for nothing if all fits.
+    /// Whether hits reorder the LRU list before the first eviction. The default is false, as in InnoDB. If true, the
+    /// policy identifies popular entries earlier, but the work is wasted if all entries fit.
     /// </summary>
     public bool MovesWhileFilling { get; init; }
 
     /// <summary>
-    /// How many of so many entries are to be old: the nearest number, where InnoDB takes the one below.
+    /// Returns the target length of the old sublist for a list of <paramref name="entries"/> entries. Rounds to the
+    /// nearest integer, whereas InnoDB rounds down.
     /// </summary>
     public int OldOf(int entries)
     {

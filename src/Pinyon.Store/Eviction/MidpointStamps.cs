@@ -1,15 +1,19 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>When entries came, or after how many evictions they last moved: told only as long as it matters.</summary>
+/// <summary>
+/// Records for <see cref="MidpointLruPolicy"/> when each entry was added, or the eviction count at which it last moved
+/// to the front. A record (stamp) is dropped once it can no longer affect a decision.
+/// </summary>
 internal sealed class MidpointStamps(long expectedEntries, MidpointSettings settings)
 {
-    // An entry has one stamp of 32 bits: the time of its arrival until it first moves to the front, then the number of
-    // evictions at its last move. An old entry that has a move behind it has waited long enough for its promotion.
+    // Each entry has at most one 32-bit stamp. The stamp holds the insertion time until the entry first moves to the
+    // front, and from then on the eviction count at the entry's last move. An entry in the old sublist that has moved
+    // before is always old enough for promotion.
     //
-    //     stamp    [ 31 milliseconds, or evictions │ 1 moved ]    both clocks go around, only differences count
+    //     stamp    [ 31 bits: milliseconds or evictions │ 1 bit: moved ]    both values wrap; only differences are used
     //
-    // An entry without a stamp came, or moved, long ago. So a stamp may go as soon as its answer cannot change any
-    // more: with each one that is set, a hand looks at the next few places of the table and drops what is over.
+    // An entry without a stamp is treated as added or moved long ago, so a stamp can be dropped once it is old enough.
+    // Each time a stamp is set, a CLOCK hand examines the next few table positions and drops obsolete stamps.
     private const uint MovedBit = 1;
     private const int PlacesPerSet = 4;
     private const int OfAllAtFirst = 8;
@@ -26,23 +30,32 @@ internal sealed class MidpointStamps(long expectedEntries, MidpointSettings sett
 
     public void Forget(uint entry) => _stamps.Remove(entry, out _);
 
-    /// <summary>The entry has another reference from now on.</summary>
+    /// <summary>Transfers an entry's stamp to its new reference after the entry was moved in memory.</summary>
     public void Rename(uint from, uint to)
     {
         if (_stamps.Remove(from, out uint stamp)) _stamps.Set(to, stamp);
     }
 
-    /// <summary>Whether an old entry came long enough ago to become young.</summary>
+    /// <summary>
+    /// Returns whether an entry in the old sublist was added long enough ago to be promoted to the young sublist.
+    /// </summary>
     public bool HasWaited(uint entry, long now) => !_stamps.TryGet(entry, out uint stamp) || IsRipe(stamp, now);
 
-    /// <summary>How many evictions there were since an entry's last move; all of them if it never moved.</summary>
+    /// <summary>
+    /// Returns the number of evictions since the entry last moved to the front of the list, or the total number of
+    /// evictions if no move is recorded.
+    /// </summary>
     public long EvictionsSince(uint entry, long evictions) =>
         _stamps.TryGet(entry, out uint stamp) && IsMoved(stamp) ? Since(stamp, evictions) : evictions;
 
-    /// <summary>Drops a few stamps that are over.</summary>
-    /// <param name="now">The caller's clock.</param>
-    /// <param name="evictions">How many there were.</param>
-    /// <param name="drift">After how many evictions a young entry has drifted away, at the most.</param>
+    /// <summary>
+    /// Examines the next few table positions and drops stamps that are too old to affect any decision.
+    /// </summary>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="evictions">The total number of evictions so far.</param>
+    /// <param name="drift">
+    /// The number of evictions after which a young entry has certainly left the first quarter of its sublist.
+    /// </param>
     public void Sweep(long now, long evictions, int drift)
     {
         for (int i = 0; i < PlacesPerSet; i++)
@@ -54,19 +67,23 @@ internal sealed class MidpointStamps(long expectedEntries, MidpointSettings sett
             }
             else
             {
-                _stamps.Remove(entry, out _);   // another may have taken its place: look there again
+                // Do not advance the hand, because the removal may shift another stamp into this position.
+                _stamps.Remove(entry, out _);
             }
         }
     }
 
-    /// <summary>Adds a sentence if there are stamps of others than these.</summary>
+    /// <summary>
+    /// Adds a message to <paramref name="faults"/> for each stamp whose entry is not in <paramref name="held"/>.
+    /// Intended for tests.
+    /// </summary>
     public void Check(IReadOnlySet<uint> held, ICollection<string> faults)
     {
         for (int place = 0; place < _stamps.Places; place++)
         {
             if (_stamps.TryGetAt(place, out uint entry, out _) && !held.Contains(entry))
             {
-                faults.Add($"there is a stamp of {entry}, which is gone");
+                faults.Add($"entry {entry} was removed but still has a stamp");
             }
         }
     }

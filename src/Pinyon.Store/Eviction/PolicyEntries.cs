@@ -5,17 +5,19 @@ using Pinyon.Store.Entries;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// What a policy sees of the entries of one shard: two links and four bits of its own, charge and hash.
+/// Gives an eviction policy access to a shard's entries: two queue links and four header bits that the policy owns,
+/// plus the entry's charge and key hash.
 /// </summary>
 /// <remarks>
-/// An entry is named by a reference: its distance from the shard's origin in units of four bytes; 0 = none. Built over
-/// any block of native memory whose entries begin as <see cref="EntryLayout"/> says.
+/// An entry is identified by a reference: its offset from the shard's base address in units of four bytes. The
+/// reference 0 means "no entry". The accessor works on any native memory whose entries start with the fixed fields of
+/// <see cref="EntryLayout"/>.
 /// </remarks>
-/// <param name="origin">Where references count from.</param>
-/// <param name="facts">Answers what is not at a fixed place in the entry.</param>
+/// <param name="origin">The base address from which entry references are offsets.</param>
+/// <param name="facts">Computes the charge and key hash, which are not stored at a fixed offset in the entry.</param>
 internal readonly unsafe struct PolicyEntries(byte* origin, IEntryFacts facts)
 {
-    /// <summary>One more than the greatest number that fits the policy's bits.</summary>
+    /// <summary>The exclusive upper bound of the values that fit in an entry's four policy bits.</summary>
     public const int BitsLimit = 1 << (32 - EntryLayout.PolicyShift);
 
     private const int LineBytes = 64;
@@ -24,19 +26,27 @@ internal readonly unsafe struct PolicyEntries(byte* origin, IEntryFacts facts)
     private readonly byte* _origin = origin;
     private readonly IEntryFacts _facts = facts;
 
-    /// <summary>The link towards the front; what it holds in a new entry is undefined.</summary>
+    /// <summary>
+    /// Returns a reference to the entry's link toward the front of its queue. The link is uninitialized in a new entry.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ref uint Previous(uint entry) => ref At(entry, EntryLayout.Previous);
 
-    /// <summary>The link towards the back; what it holds in a new entry is undefined.</summary>
+    /// <summary>
+    /// Returns a reference to the entry's link toward the back of its queue. The link is uninitialized in a new entry.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ref uint Next(uint entry) => ref At(entry, EntryLayout.Next);
 
-    /// <summary>The policy's bits, 0 to <see cref="BitsLimit"/> − 1; 0 in a new entry.</summary>
+    /// <summary>
+    /// Returns the header bits that the eviction policy owns, from 0 to <see cref="BitsLimit"/> − 1. The bits are 0 in
+    /// a new entry.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int GetBits(uint entry) => (int)(At(entry, EntryLayout.Header) >> EntryLayout.PolicyShift);
 
-    // One 32-bit store: readers without a lock may look at its lower bits at the same time.
+    // Sets the policy's bits with a single 32-bit store, because lock-free readers may read the rest of the header
+    // concurrently.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void SetBits(uint entry, int bits)
     {
@@ -44,7 +54,10 @@ internal readonly unsafe struct PolicyEntries(byte* origin, IEntryFacts facts)
         header = (header & BelowBits) | ((uint)bits << EntryLayout.PolicyShift);
     }
 
-    /// <summary>Lets the processor fetch an entry's first lines, if there is one: it will be asked for soon.</summary>
+    /// <summary>
+    /// Prefetches the first two cache lines of an entry that will be accessed soon. Does nothing if
+    /// <paramref name="entry"/> is 0.
+    /// </summary>
     public void Prefetch(uint entry)
     {
         if (entry == 0 || !Sse.IsSupported) return;

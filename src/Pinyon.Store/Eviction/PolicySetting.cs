@@ -1,6 +1,10 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>What <see cref="PolicySteering"/> chooses for <see cref="WTinyLfuPolicy"/>.</summary>
-/// <param name="Window">The window's share of the capacity, 0 to 1.</param>
-/// <param name="IsStrict">Whether the gate behind it is the strict one.</param>
+/// <summary>
+/// The parameters of <see cref="WTinyLfuPolicy"/> that <see cref="PolicySteering"/> adapts to the workload.
+/// </summary>
+/// <param name="Window">The fraction of the cache's capacity that the LRU window gets, from 0 to 1.</param>
+/// <param name="IsStrict">
+/// Whether the <see cref="AdmissionGate"/> uses strict mode, in which a candidate loses ties.
+/// </param>
 internal readonly record struct PolicySetting(double Window, bool IsStrict);

@@ -3,28 +3,32 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Finds out how large the window should be and how strict the gate, by trying nine settings at once on a sample.
+/// Adapts the window size and admission mode of <see cref="WTinyLfuPolicy"/> to the workload, by simulating nine
+/// configurations on a sample of the keys and comparing their hits.
 /// </summary>
 internal sealed class PolicySteering
 {
-    // Nine shadow caches, one for each setting, see the requests for a sample of the keys (KeySample). Every quarter
-    // filling of the real cache their hits are compared, over two memories:
+    // Nine shadow caches, one per configuration, receive the requests for a sample of the keys (see KeySample). Their
+    // hit counts are compared once per period, which is as many requests as a quarter of the real cache's entries. Each
+    // configuration has two exponentially decaying hit counts:
     //
-    //     long     fades by 0.5 %: a few dozen fillings. The setting with most hits is the aim, and the window takes a
-    //              small step towards it. Slow, for most differences are small and some are chance.
-    //     recent   fades by 5 %: five fillings. If another setting has a fifth more hits than the aim, the requests
-    //              have changed: the recent memory replaces the long one, and the window jumps.
+    //     long-term   Decays by 0.5% per period, so it covers requests for a few dozen times the cache size. The
+    //                 configuration with the most hits is the target, and the window takes a small step toward it. The
+    //                 steps are small because most differences are small and some are noise.
+    //     recent      Decays by 5% per period, so it covers five times the cache size. If another configuration has 20%
+    //                 more recent hits than the target, the workload has changed: the recent counts replace the
+    //                 long-term counts, and the window jumps to the new target.
     //
-    // A window of everything has no main part and no gate; it is plain LRU, and so the cache cannot stay worse than LRU
-    // for long. A strict gate must bring 2 % more hits than a lenient one: where they are equal, what is admitted
-    // easily also goes easily when the requests change.
+    // A window of 100% has no main region and no admission policy. That is plain LRU, so the cache cannot stay worse
+    // than LRU for long. Strict admission must get 2% more hits than lenient admission to be selected, because lenient
+    // admission adapts faster when the workload changes.
     //
-    // Price: 9 × 13 bytes for an entry of the sample, 1,024 of them if the shard has as many: 120 KB a shard at most,
-    // and less where that is more than 1/32 of its bytes. A request for a key of the sample runs through nine small
-    // caches, about 0.3 µs. Shards of up to 1,024 entries are shadowed whole; of 16,000 entries it is one key in 18.
+    // Cost: 9 × 13 bytes per sampled entry, for up to 1,024 entries. That is at most 120 KB per shard, and less if it
+    // would exceed 1/32 of the shard's memory. A request for a sampled key updates nine small caches, in about 0.3 µs.
+    // Shards of up to 1,024 entries are simulated in full; with 16,000 entries, one key in 18 is sampled.
     //
-    // The shadows share a small sketch that counts all requests of the sample, for the real one knows nothing of what
-    // the cache holds.
+    // The shadow caches share a small frequency sketch that counts all sampled requests, because the real cache's
+    // sketch does not count keys while they are cached.
     private const int MostEntries = 1024;
     private const int FewestEntries = 128;
     private const int OfCapacity = 32;
@@ -54,9 +58,14 @@ internal sealed class PolicySteering
     private readonly int _room;
     private int _aim = First;
 
-    /// <summary>Begins with shadows for a cache of about so many entries.</summary>
-    /// <param name="entries">How many.</param>
-    /// <param name="capacity">What it may hold: bytes, unless it is no more than the entries.</param>
+    /// <summary>
+    /// Creates the shadow caches, sized for a real cache of about <paramref name="entries"/> entries.
+    /// </summary>
+    /// <param name="entries">The estimated number of entries in the real cache.</param>
+    /// <param name="capacity">
+    /// The capacity of the real cache. It is interpreted as bytes if it exceeds <paramref name="entries"/>, and
+    /// otherwise as entries.
+    /// </param>
     public PolicySteering(long entries, long capacity)
     {
         long affordable = capacity > entries ? capacity / OfCapacity / (BytesPerEntry * Settings.Length) : MostEntries;
@@ -67,35 +76,43 @@ internal sealed class PolicySteering
         Fit(entries);
     }
 
-    /// <summary>What the shadows take; they never grow. Read with every write.</summary>
+    /// <summary>
+    /// The memory that the shadow caches and their sketch use, in bytes. The size is constant, and is precomputed
+    /// because every write reads it.
+    /// </summary>
     public long Bytes { get; }
 
-    /// <summary>What the policy should do from now on.</summary>
+    /// <summary>The window size and admission mode that the eviction policy should currently use.</summary>
     public PolicySetting Setting { get; private set; } = Settings[First];
 
-    /// <summary>Sets the sample for a cache of so many entries.</summary>
+    /// <summary>
+    /// Adjusts the sampling rate and the shadow caches' capacity to simulate a real cache of <paramref name="entries"/>
+    /// entries.
+    /// </summary>
     public void Fit(long entries)
     {
-        // A part of the room is kept free for what the sample has more than it should.
+        // When sampling, aim for 7/8 of the shadow capacity, because the sample may contain more keys than expected.
         _sample.Fit(entries, entries <= _room ? _room : Math.Max(_room * SampledOf8 / 8, 1));
         int scaled = _sample.Scaled(entries);
         foreach (ShadowCache shadow in _shadows) shadow.Capacity = scaled;
     }
 
-    /// <summary>A key entered the real cache.</summary>
+    /// <summary>Notifies the key sampler that a key was added to the real cache.</summary>
     public void Enter(uint print) => _sample.Enter(print);
 
-    /// <summary>A key left the real cache.</summary>
+    /// <summary>Notifies the key sampler that a key was removed from the real cache.</summary>
     public void Leave(uint print) => _sample.Leave(print);
 
-    /// <summary>A request for a key.</summary>
+    /// <summary>Replays a request on the shadow caches if the key is in the sample.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Ask(uint print)
     {
         if (_sample.Has(print)) AskShadows(print);
     }
 
-    /// <summary>Compares the shadows and moves <see cref="Setting"/>.</summary>
+    /// <summary>
+    /// Compares the hit counts of the shadow caches, and moves <see cref="Setting"/> toward the best configuration.
+    /// </summary>
     public void Steer()
     {
         double step = Step;
@@ -118,7 +135,10 @@ internal sealed class PolicySteering
         Setting = Settings[_aim] with { Window = Setting.Window + Math.Clamp(distance, -step, step) };
     }
 
-    /// <summary>The setting with most hits, or the one that is the aim if none has clearly more.</summary>
+    /// <summary>
+    /// Returns the index of the configuration with the most hits. Returns the current target, <paramref name="aim"/>,
+    /// unless another configuration beats it by more than <paramref name="margin"/> hits.
+    /// </summary>
     private static int BestOf(double[] hits, int aim, double margin)
     {
         int best = aim;
@@ -138,7 +158,8 @@ internal sealed class PolicySteering
 
     private void AskShadows(uint print)
     {
-        print *= Mix;   // keys that are alike within the sample must not stand together in the sketch
+        // Remix the fingerprint, because sampled keys have similar fingerprints and would cluster in the sketch.
+        print *= Mix;
         _sketch.Count(print);
         int times = _sketch.Estimate(print);
         for (int i = 0; i < _shadows.Length; i++)

@@ -1,22 +1,27 @@
 namespace Pinyon.Store.Eviction;
 
-/// <summary>S3-FIFO: a small queue that new entries must survive, a main queue, and a memory of what left.</summary>
+/// <summary>
+/// The S3-FIFO eviction policy: a small FIFO queue filters out entries that are rarely requested, a main FIFO queue
+/// holds the rest, and a ghost queue records recently evicted keys.
+/// </summary>
 internal sealed class S3FifoPolicy : IEvictionPolicy
 {
-    // Most new entries are asked for never again. They enter a small queue of a tenth of the room; what was hit there
-    // often enough goes over to the main queue, the others leave, and their keys are remembered as ghosts. A ghost that
-    // comes back goes straight to the main queue. A hit only counts (up to three), nothing moves; the main queue gives
-    // an entry with hits another round for each of them. (Yang et al., "FIFO queues are all you need for cache
-    // eviction", SOSP 2023.)
+    // Most new entries are never requested again. New entries therefore enter a small queue that has 10% of the
+    // capacity. An entry with enough hits moves from the small queue to the main queue. Any other entry is evicted, and
+    // its key is recorded in the ghost queue. If a key in the ghost queue is added again, it goes directly to the main
+    // queue. A hit only increments a counter (up to three) and moves nothing. The main queue reinserts an entry once
+    // for each counted hit.
     //
     //     new ──► small (1/10) ──hits ≥ threshold──► main (9/10) ◄──┐
-    //               │                                  │   └── hits > 0: one less, again
-    //               ▼ else                             ▼ 0 hits
-    //             ghosts (keys of 9/10 of the entries) gone
-    //                └── comes back: to main
+    //               │                                  │   └── hits > 0: decrement and reinsert
+    //               ▼ otherwise                        ▼ 0 hits
+    //             ghost (keys of 9/10 of the entries)  evicted
+    //                └── added again: to main
     //
-    // A simulator may add first and evict afterwards. So that a victim is chosen among those that were there before, a
-    // new entry waits outside of both queues until the next call that is not Evict.
+    // A simulator may add an entry first and evict afterwards. To ensure that the victim is one of the earlier entries,
+    // a new entry stays pending, outside both queues, until the next call other than Evict.
+    //
+    // Source: Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023.
     private const int MostHits = 3;
     private const int MainBit = 4;
 
@@ -28,11 +33,15 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     private uint _arriving;
     private int _arrivingCharge;
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="entries">The entries of the shard.</param>
-    /// <param name="capacity">What it may hold.</param>
-    /// <param name="expectedEntries">How many entries that will be; the ghosts grow if it was too few.</param>
-    /// <param name="threshold">How many hits in the small queue make an entry worth keeping, 1 to 3.</param>
+    /// <summary>Creates an empty S3-FIFO policy.</summary>
+    /// <param name="entries">The accessor for the shard's entries.</param>
+    /// <param name="capacity">The maximum total charge, in bytes or entries.</param>
+    /// <param name="expectedEntries">
+    /// The estimated number of entries. The ghost queue grows if the estimate is too low.
+    /// </param>
+    /// <param name="threshold">
+    /// The number of hits, 1 to 3, that an entry needs to move from the small queue to the main queue.
+    /// </param>
     public S3FifoPolicy(PolicyEntries entries, long capacity, long expectedEntries, int threshold = 2)
     {
         _entries = entries;
@@ -66,7 +75,7 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
 
     public void Miss(ulong hash)
     {
-        // Ghosts are asked when the entry comes.
+        // Misses are ignored. The ghost queue is checked later, when the key is added.
     }
 
     public void Remove(uint entry, ulong hash)
@@ -110,9 +119,10 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         LetIn();
         HashSet<uint> seen = [];
         _small.Check(seen, faults);
-        if (seen.Any(entry => QueueOf(entry) != _small)) faults.Add("an entry of the small queue says it is of main");
+        if (seen.Any(entry => QueueOf(entry) != _small)) faults.Add("the small queue has an entry marked as main");
         _main.Check(seen, faults);
-        if (seen.Count(entry => QueueOf(entry) == _main) != _main.Count) faults.Add("main holds others than say so");
+        int markedMain = seen.Count(entry => QueueOf(entry) == _main);
+        if (markedMain != _main.Count) faults.Add("the main queue has an entry marked as small");
         return seen;
     }
 
@@ -130,7 +140,10 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         if (GhostsFor(entries) > _ghosts.Room) _ghosts.Resize(GhostsFor(entries + entries / 4));
     }
 
-    /// <summary>Lets the last without hits of main go; those before get another round.</summary>
+    /// <summary>
+    /// Removes and returns the oldest entry without hits from the main queue. Older entries that have hits are
+    /// reinserted with one hit fewer.
+    /// </summary>
     private uint LeaveMain()
     {
         while (true)
@@ -148,8 +161,11 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         }
     }
 
-    /// <summary>Lets the last of the small queue go that is not worth keeping; those before go over to main.</summary>
-    /// <returns>The victim; 0 if all went over.</returns>
+    /// <summary>
+    /// Evicts the oldest entry of the small queue that has too few hits, and records its key in the ghost queue. Older
+    /// entries that have enough hits move to the main queue.
+    /// </summary>
+    /// <returns>The evicted entry, or 0 if all entries moved to the main queue.</returns>
     private uint LeaveSmall()
     {
         for (uint entry = _small.Back; entry != 0; entry = _small.Back)

@@ -3,14 +3,15 @@ using System.Numerics;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// A small cache of fingerprints with one setting, run beside the real one to see what that setting would bring.
-/// Follows the same rule as <see cref="WTinyLfuPolicy"/>, in numbers of entries.
+/// A small simulated cache that stores only key fingerprints, used to measure the hits that one W-TinyLFU configuration
+/// would achieve. It follows the rules of <see cref="WTinyLfuPolicy"/>, with a capacity in entries.
 /// </summary>
 internal sealed class ShadowCache
 {
-    // Nodes by number: 1 to _room are entries, the last three the ends of the rings window, probation and protected.
-    // 13 bytes a node: fingerprint 4, neighbours 2 + 2, next of its chain 2, state 1, and the head of a chain 2.
-    // A state is [ ring │ 2 bits: requested 1, 2, 3 times or more ].
+    // Nodes are indexes into parallel arrays. Nodes 1 to _nodeCapacity hold entries, and the last three nodes are the
+    // sentinels of the circular window, probation and protected queues. A node uses 13 bytes: 4 for the fingerprint, 2
+    // + 2 for the queue links, 2 for the hash chain link, 1 for the state, and 2 for a hash chain head. The state byte
+    // is [ queue │ 2 bits: request frequency, 1 to 3 ].
     private const int Window = 0;
     private const int Probation = 1;
     private const int Protected = 2;
@@ -33,9 +34,9 @@ internal sealed class ShadowCache
     private ushort _free;
     private AdmissionGate _gate;
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="most">The greatest capacity that it will be set to.</param>
-    /// <param name="setting">Window and gate.</param>
+    /// <summary>Creates an empty shadow cache.</summary>
+    /// <param name="most">The maximum value to which <see cref="Capacity"/> will be set.</param>
+    /// <param name="setting">The window size and admission mode to simulate.</param>
     public ShadowCache(int most, PolicySetting setting)
     {
         _share = setting.Window;
@@ -56,7 +57,9 @@ internal sealed class ShadowCache
 
     public int Count => _counts[Window] + _counts[Probation] + _counts[Protected];
 
-    /// <summary>How many entries it may hold.</summary>
+    /// <summary>
+    /// The maximum number of entries in the shadow cache. Setting it also resizes the window and the protected queue.
+    /// </summary>
     public int Capacity
     {
         get => _capacity;
@@ -68,10 +71,12 @@ internal sealed class ShadowCache
         }
     }
 
-    /// <summary>A request for a key.</summary>
-    /// <param name="print">Its fingerprint.</param>
-    /// <param name="times">How often it was requested lately, this time included; used if it is not here.</param>
-    /// <returns>Whether it was here.</returns>
+    /// <summary>
+    /// Simulates a request: records a hit if the key is cached, and otherwise adds the key and evicts as needed.
+    /// </summary>
+    /// <param name="print">The key's fingerprint.</param>
+    /// <param name="times">The key's recent request frequency, including this request. Used only on a miss.</param>
+    /// <returns>True for a hit, false for a miss.</returns>
     public bool Ask(uint print, int times)
     {
         int node = Find(print);

@@ -3,42 +3,49 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// The default policy: W-TinyLFU whose window and admission gate follow the requests. Keeps what is requested often,
-/// lets scans pass, keeps part of a loop that does not fit, and falls back to LRU where the past says nothing.
+/// The default eviction policy: W-TinyLFU with a window size and admission mode that adapt to the workload. It retains
+/// frequently requested entries, resists scans, retains part of a loop that is larger than the cache, and falls back to
+/// LRU when past frequency does not predict requests.
 /// </summary>
 internal sealed class WTinyLfuPolicy : IEvictionPolicy
 {
-    // A new entry enters the window. What reaches the window's end meets the next victim of the main part in a contest
-    // (AdmissionGate), and the loser goes. The main part has two segments: probation until a hit, then protected.
+    // A new entry enters the LRU window. When it reaches the back of the window, AdmissionGate compares it with the
+    // next victim of the main region, and one of the two is evicted. The main region is a segmented LRU: an entry stays
+    // in the probation queue until it is hit, and then moves to the protected queue.
     //
-    //          ┌──────── window ────────┐   contest   ┌── probation ──┬─ protected, ≤ 80 % of main ─┐
-    //   new ──►│ front             back │──► wins ──►│ front   back  │ front                  back │
-    //          └────────────────────────┘    loses:   └───────────┬───┴─────────────────────────────┘
-    //            hit: to the front           goes      hit: to protected, whose last goes back to probation
+    //          ┌──────── window ────────┐  admission  ┌── probation ──┬─ protected, ≤ 80% of main ──┐
+    //   new ──►│ front             back │─► admitted ►│ front   back  │ front                  back │
+    //          └────────────────────────┘   rejected: └───────────┬───┴─────────────────────────────┘
+    //            hit: to the front          evicted    hit: to protected, whose oldest entry returns to probation
     //                                                  back: the next victim
     //
-    // How often an entry was requested is kept in its own bits, next to its queue, so a hit touches nothing else. The
-    // sketch is updated only when an entry is evicted, and a key that comes back starts with what the sketch remembers.
-    // So the sketch counts only keys that are not here, and needs half the memory of one that counts every key.
+    // A cached entry's request frequency is stored in its policy bits, next to its queue number, so a hit touches no
+    // other memory. The frequency sketch is updated only when an entry is evicted, and a key that is added again starts
+    // with the sketch's estimate. The sketch therefore covers only keys that are not cached, and needs half the memory
+    // of a sketch that covers every key.
     //
-    //     bits of an entry    [ 2 queue │ 2 requested: 1, 2, 3 times or more ]
+    //     policy bits    [ 2 bits: queue │ 2 bits: request frequency, 1 to 3 ]
     //
-    // While half of the capacity is free, hits count and nothing moves: nothing will be evicted for a long time.
+    // While the cache is less than half full, hits are counted but move no entries, because no eviction is near.
     //
-    // The best window depends on the requests: databases want a fifth of the capacity, scans and loops hardly any, and
-    // where the past says nothing all of it (which is LRU). The same holds for the gate. PolicySteering tries nine
-    // settings on a sample.
+    // The best window size depends on the workload: about 20% of the capacity for databases, almost none for scans and
+    // loops, and 100% (plain LRU) when past frequency does not predict requests. The best admission mode varies too.
+    // PolicySteering simulates nine configurations on a sample of the keys to select both. When the window size
+    // changes, each request moves at most four entries between queues, so there is no pause.
     //
-    // When the border moves, at most four entries change sides with each request, so there is no pause.
+    // Cost: 1.5 bytes of sketch per entry, plus at most 120 KB per shard for the shadow caches.
     //
-    // Price: 1.5 bytes of sketch for an entry, and the shadows of PolicySteering, at most 120 KB a shard.
-    // (Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018.) What differs from
-    // Caffeine's W-TinyLFU, and why: docs/decisions/0005-default-eviction-policy.md.
+    // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
+    // differences from Caffeine's W-TinyLFU and their reasons, see docs/decisions/0005-default-eviction-policy.md.
 
-    /// <summary>How much of the main part may be protected.</summary>
+    /// <summary>
+    /// The maximum fraction of the main region (probation plus protected) that the protected queue may occupy.
+    /// </summary>
     public const double ProtectedPart = 0.8;
 
-    // Twice the memory (21 per line) closes 0.01 more of the gap when entries are counted; in bytes it costs entries.
+    // The number of cache entries per 64-byte block of the frequency sketch. Doubling the sketch (21 entries per block)
+    // closes only 1% more of the hit-rate gap to the optimal policy when the capacity is in entries. When the capacity
+    // is in bytes, the extra memory displaces entries.
     private const int EntriesPerBlock = 42;
     private const int QueueShift = 2;
     private const int TimesMask = (1 << QueueShift) - 1;
@@ -48,8 +55,9 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private const int MovesPerRequest = 4;
     private const int FewestForAverage = 64;
 
-    // A shard that is out of pages evicts before it adds. The window is within its share at that moment and will not be
-    // in the next, so the contest is held from a little below the border on.
+    // Admission starts when the window is within capacity / SlackDivisor of its target size. The margin is needed
+    // because a shard that is out of pages evicts before it adds: the window is still within its target at that moment,
+    // but the new entry is about to overfill it.
     private const int SlackPart = 128;
 
     private readonly PolicyEntries _entries;
@@ -67,10 +75,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private long _untilSteering = 1;
     private AdmissionGate _gate;
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="entries">The entries of the shard.</param>
-    /// <param name="capacity">What it may hold, in the units of the charges.</param>
-    /// <param name="expectedEntries">How many entries that will be; the sketch grows if there are more.</param>
+    /// <summary>Creates an empty W-TinyLFU policy.</summary>
+    /// <param name="entries">The accessor for the shard's entries.</param>
+    /// <param name="capacity">The maximum total charge, in bytes or entries.</param>
+    /// <param name="expectedEntries">
+    /// The estimated number of entries. The frequency sketch grows if the estimate is too low.
+    /// </param>
     public WTinyLfuPolicy(PolicyEntries entries, long capacity, long expectedEntries)
     {
         _entries = entries;
@@ -100,10 +110,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public long OverheadBytes => _sketch.Bytes + _steering.Bytes;
 
-    /// <summary>The window's share of the capacity at present, 0 to 1.</summary>
+    /// <summary>The fraction of the capacity that is currently assigned to the LRU window, from 0 to 1.</summary>
     public double WindowShare => _steering.Setting.Window;
 
-    /// <summary>Whether the gate is the strict one at present.</summary>
+    /// <summary>
+    /// Whether the <see cref="AdmissionGate"/> currently uses strict mode, in which a candidate loses ties.
+    /// </summary>
     public bool IsStrict => _gate.IsStrict;
 
     private long MainCharged => _probation.Charged + _protected.Charged;
@@ -145,7 +157,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void Miss(ulong hash)
     {
-        // A load after a miss arrives as an Add; the two are one touch.
+        // Misses are ignored. The value that is loaded after a miss arrives through Add, which counts the request once.
     }
 
     public void Remove(uint entry, ulong hash)
@@ -181,7 +193,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         {
             HashSet<uint> before = [.. seen];
             _queues[i].Check(seen, faults);
-            if (seen.Except(before).Any(entry => QueueOf(entry) != _queues[i])) faults.Add($"wrong bits in queue {i}");
+            bool hasWrongBits = seen.Except(before).Any(entry => QueueOf(entry) != _queues[i]);
+            if (hasWrongBits) faults.Add($"queue {i} has an entry whose policy bits name another queue");
         }
 
         return seen;
@@ -206,7 +219,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         return candidate;
     }
 
-    /// <summary>Takes a count from an entry of main and gives it time to earn it back.</summary>
+    /// <summary>
+    /// Decrements the request frequency of an entry in the main region, and moves the entry to the front of the
+    /// protected queue, where it has time to be hit again.
+    /// </summary>
     private void Age(uint entry)
     {
         if (TimesOf(entry) > 0) _entries.SetBits(entry, _entries.GetBits(entry) - 1);
@@ -236,7 +252,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     private void Steer()
     {
-        // The average charge of the present entries gives the number that fits.
+        // Estimate the capacity in entries from the average charge of the current entries.
         long fit = Count < FewestForAverage ? _expected : (long)((double)_capacity * Count / Math.Max(Charged, 1));
         _untilSteering = Math.Max(Math.Min(fit, Count) / 4, 16);
         _steering.Fit(fit);
@@ -245,14 +261,19 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         Capacity = _capacity;
     }
 
-    /// <summary>Moves a few entries across borders that have moved.</summary>
+    /// <summary>
+    /// Moves a few entries between the window, probation and protected queues to bring each queue closer to its target
+    /// size.
+    /// </summary>
     private void Settle()
     {
-        // Only while the main part has room. The shard reports most hits while there is one entry too many, so this
-        // must work then too; the slack keeps an entry from taking a victim's place without a contest.
+        // Move the window's excess entries to probation only while the main region has free space. The shard reports
+        // most hits while the policy is one entry over capacity, so this must work then too. The slack prevents an
+        // entry from displacing a victim without an admission decision.
         long mainRoom = _capacity - _windowRoom;
-        for (int i = 0; i < MovesPerRequest && _window.Charged > _windowRoom && MainCharged < mainRoom - _slack; i++)
+        for (int i = 0; i < MovesPerRequest && _window.Charged > _windowRoom; i++)
         {
+            if (MainCharged >= mainRoom - _slack) break;
             Pass(_window.Back, _window, OnProbation);
         }
 

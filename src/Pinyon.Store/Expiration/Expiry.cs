@@ -1,15 +1,23 @@
 namespace Pinyon.Store.Expiration;
 
-/// <summary>When an entry expires.</summary>
+/// <summary>Computes an entry's expiration time from its time to live and time to idle.</summary>
 internal static class Expiry
 {
-    /// <summary>Never: later than any clock shows.</summary>
+    /// <summary>The expiration time of an entry that never expires. It is later than any clock reading.</summary>
     public const long Never = long.MaxValue;
 
-    /// <summary>The earlier end of time to live and time to idle.</summary>
-    /// <param name="expiresAt">The end of the time to live; 0 = never.</param>
-    /// <param name="idle">The time to idle; 0 = none. A sum beyond the clock's range is never.</param>
-    /// <param name="now">The moment of the last touch.</param>
+    /// <summary>
+    /// Returns an entry's expiration time in milliseconds: the end of its time to live or of its time to idle,
+    /// whichever is earlier.
+    /// </summary>
+    /// <param name="expiresAt">
+    /// The time at which the time to live ends, in milliseconds, or 0 for no time to live.
+    /// </param>
+    /// <param name="idle">
+    /// The time to idle in milliseconds, or 0 for none. If adding it to <paramref name="now"/> would overflow, it is
+    /// treated as none.
+    /// </param>
+    /// <param name="now">The time of the entry's last access, in milliseconds.</param>
     public static long Of(long expiresAt, long idle, long now)
     {
         long absolute = expiresAt == 0 ? Never : expiresAt;

@@ -3,39 +3,51 @@ using Pinyon.Store.Entries;
 
 namespace Pinyon.Store.Expiration;
 
-/// <summary>Entries by the millisecond in which they end; finds the due ones without looking at the others.</summary>
-/// <param name="entries">Where the entries are; only those whose time ends have a place for the wheel's links.</param>
+/// <summary>
+/// A hierarchical timer wheel with millisecond resolution, which finds expired entries without examining the other
+/// entries.
+/// </summary>
+/// <param name="entries">
+/// The accessor for the shard's entries. The wheel's links are stored in each entry's timer section, which only
+/// expiring entries have.
+/// </param>
 internal sealed class TimerWheel(EntryMemory entries)
 {
-    // Read a time as a number of base 64: eleven digits hold every 63-bit millisecond. Level L of the wheel has 64
-    // slots, one for each value of digit L. An entry lies at the level of the highest digit in which its end differs
-    // from the wheel's time, in the slot of its own digit there:
+    // A time is treated as a base-64 number; 11 digits cover every 63-bit millisecond value. Level L of the wheel has
+    // 64 buckets, one for each value of digit L. An entry is stored at the level of the highest digit in which its
+    // expiration time differs from the wheel's time, in the bucket for its own value of that digit:
     //
-    //     time     … 0 17 05     level 0: one slot per millisecond, level 1: per 64 ms, level 2: per 4096 ms, …
-    //     end      … 0 17 42  →  level 0, slot 42
-    //     end      … 0 63 01  →  level 1, slot 63
+    //     time         … 0 17 05     level 0: one bucket per millisecond, level 1: per 64 ms, level 2: per 4096 ms, …
+    //     expiration   … 0 17 42  →  level 0, bucket 42
+    //     expiration   … 0 63 01  →  level 1, bucket 63
     //
-    // When the time reaches the beginning of a slot above level 0, its entries move to finer slots, one per step; those
-    // of level 0 are due. A word of bits per level names the slots in use, so that a clock may jump over years and only
-    // slots in use are visited. (Varghese and Lauck 1987, scheme 7; the digit rule needs neither wrap nor rounds.)
+    // When the time reaches the start of a bucket above level 0, the bucket's entries cascade to lower levels, one
+    // entry per step. Entries in a level-0 bucket are due. One 64-bit bitmap per level marks the non-empty buckets, so
+    // only those are visited, even if the clock jumps by years. Selecting buckets by digit needs neither wraparound nor
+    // round counters. Source: Varghese and Lauck 1987, scheme 7.
     //
-    // An entry whose end moved later stays where it is until its slot comes, and is placed anew then: a touch is free.
+    // If an entry's expiration is extended, the entry stays in its bucket and is rescheduled when that bucket is due.
+    // An access therefore costs the wheel nothing.
     //
-    // The links are references in the entries. The first entry of a slot has the slot's number plus one as its link to
-    // the one before: no reference is that small, because the first page of a shard holds no entries. 0 = in no slot.
+    // Each bucket is a doubly linked list whose links are stored in the entries. The "previous" link of a bucket's
+    // first entry is the bucket's index plus one. No entry reference is that small, because a region's first page holds
+    // no entries. A "previous" link of 0 means that the entry is not in the wheel.
     private const int DigitBits = 6;
     private const int SlotsPerLevel = 1 << DigitBits;
     private const int Levels = 11;
     private const int Slots = Levels * SlotsPerLevel;
 
-    /// <summary>What its own arrays take.</summary>
+    /// <summary>The memory that the timer wheel's arrays use, in bytes.</summary>
     public const int Bytes = Slots * sizeof(uint) + Levels * sizeof(ulong);
 
     private readonly uint[] _slots = new uint[Slots];
     private readonly ulong[] _used = new ulong[Levels];
     private ulong _time;
 
-    /// <summary>Places a new entry, or one that was taken out, by its end; one that never ends is in no slot.</summary>
+    /// <summary>
+    /// Adds an entry to the wheel bucket for its expiration time. The entry must not be in the wheel already. An entry
+    /// that never expires is not added.
+    /// </summary>
     public void Arm(uint entry)
     {
         entries.PreviousInSlot(entry) = 0;
@@ -48,7 +60,7 @@ internal sealed class TimerWheel(EntryMemory entries)
         Link(entry, level, (int)(end >> (level * DigitBits)) & (SlotsPerLevel - 1));
     }
 
-    /// <summary>Takes an entry out, if it is in.</summary>
+    /// <summary>Removes an entry from the timer wheel. Does nothing if the entry is not in the wheel.</summary>
     public void Disarm(uint entry)
     {
         uint previous = entries.PreviousInSlot(entry);
@@ -61,7 +73,10 @@ internal sealed class TimerWheel(EntryMemory entries)
         entries.PreviousInSlot(entry) = 0;
     }
 
-    /// <summary>The entry was copied elsewhere, links included: mends what points to it.</summary>
+    /// <summary>
+    /// Updates the timer wheel's links to an entry after the entry was copied, with its links, to the block
+    /// <paramref name="to"/>.
+    /// </summary>
     public void Move(uint to)
     {
         uint previous = entries.PreviousInSlot(to);
@@ -73,20 +88,25 @@ internal sealed class TimerWheel(EntryMemory entries)
         else _slots[previous - 1] = to;
     }
 
-    /// <summary>Takes one step towards <paramref name="now"/>.</summary>
-    /// <param name="now">The time to reach; one that lies before the wheel's changes nothing.</param>
-    /// <param name="fired">
-    /// The entry whose slot has come, taken out; 0 if the step only moved one to a finer slot. Its end may have moved
-    /// later since it was armed: the caller looks.
+    /// <summary>
+    /// Advances the timer wheel one step toward <paramref name="now"/>. A step either removes one due entry or cascades
+    /// one entry to a lower level.
+    /// </summary>
+    /// <param name="now">
+    /// The time to advance to, in milliseconds. A time before the wheel's current time has no effect.
     /// </param>
-    /// <returns>False when no step is left to take.</returns>
+    /// <param name="fired">
+    /// The due entry that was removed from the wheel, or 0 if the step only cascaded an entry. The caller must recheck
+    /// the entry's expiration time, which may have been extended since the entry was scheduled.
+    /// </param>
+    /// <returns>False if no bucket is due at <paramref name="now"/>.</returns>
     public bool Advance(long now, out uint fired)
     {
         fired = 0;
         (int level, ulong start) = FirstSlot();
         if (level < 0 || start > (ulong)now)
         {
-            // No slot begins on the way, so every entry keeps its level and slot.
+            // No non-empty bucket is due yet, so the wheel's time can advance without moving any entry.
             _time = Math.Max(_time, (ulong)now);
             return false;
         }
@@ -99,19 +119,22 @@ internal sealed class TimerWheel(EntryMemory entries)
         return true;
     }
 
-    /// <summary>Walks over all slots and adds a sentence for each fault. For tests.</summary>
-    /// <returns>The entries in the wheel.</returns>
+    /// <summary>
+    /// Verifies the links and bitmap of every wheel bucket, and adds a message to <paramref name="faults"/> for each
+    /// inconsistency. Intended for tests.
+    /// </summary>
+    /// <returns>All entries in the wheel.</returns>
     public IReadOnlyCollection<uint> Check(ICollection<string> faults)
     {
         HashSet<uint> seen = [];
         for (int slot = 0; slot < Slots; slot++)
         {
             bool used = (_used[slot / SlotsPerLevel] & (1UL << slot)) != 0;
-            if (used != (_slots[slot] != 0)) faults.Add($"slot {slot} of the wheel: its bit is wrong");
+            if (used != (_slots[slot] != 0)) faults.Add($"wheel bucket {slot} has a wrong occupancy bit");
             uint previous = (uint)slot + 1;
             for (uint entry = _slots[slot]; entry != 0 && seen.Add(entry); entry = entries.NextInSlot(entry))
             {
-                if (entries.PreviousInSlot(entry) != previous) faults.Add($"slot {slot} of the wheel: broken link");
+                if (entries.PreviousInSlot(entry) != previous) faults.Add($"wheel bucket {slot}: wrong link");
                 previous = entry;
             }
         }
@@ -119,7 +142,10 @@ internal sealed class TimerWheel(EntryMemory entries)
         return seen;
     }
 
-    /// <summary>The used slot that begins first, the coarsest of them if several do; level −1 for none.</summary>
+    /// <summary>
+    /// Returns the level and start time of the earliest non-empty bucket, preferring the highest level in a tie. The
+    /// level is −1 if the wheel is empty.
+    /// </summary>
     private (int Level, ulong Start) FirstSlot()
     {
         (int Level, ulong Start) first = (-1, ulong.MaxValue);
@@ -128,7 +154,8 @@ internal sealed class TimerWheel(EntryMemory entries)
             if (_used[level] == 0) continue;
 
             int shift = level * DigitBits;
-            ulong below = ((ulong)SlotsPerLevel << shift) - 1;   // this digit and those below; at the top, all
+            // A mask of the bits of this level's digit and all lower digits. At the top level, all bits are set.
+            ulong below = ((ulong)SlotsPerLevel << shift) - 1;
             ulong start = (_time & ~below) | ((ulong)BitOperations.TrailingZeroCount(_used[level]) << shift);
             if (start < first.Start) first = (level, start);
         }

@@ -6,31 +6,37 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Index;
 
-/// <summary>Finds the entry of a key, and lists entries in the order of their hashes.</summary>
+/// <summary>
+/// A shard's hash index: maps keys to entries, and enumerates entries in hash order for scans. Uses extendible hashing
+/// and supports lock-free lookups.
+/// </summary>
 internal sealed unsafe class EntryIndex
 {
-    // Hash space is cut into intervals, each with a group of one to eight buckets. A directory says where they are; it
-    // has a place for every value of the first bits of the hash, and an interval that is wider fills several of them:
+    // The hash space is divided into ranges, and each range has a group of one to eight buckets. A directory maps the
+    // leading bits of a hash to its group. A range that is wider than one directory entry fills several of them:
     //
     //     hash   [shard bits│ depth bits │ …  32 bits: home bucket … │ 8 bits: tag ]
     //
     //     directory (depth 3)     000  001  010  011  100  101  110  111
-    //                              └─ A ─┘   B    C    └───── D ─────┘      64 bits each: reference, buckets, own depth
+    //                              └─ A ─┘   B    C    └───── D ─────┘     64 bits each: reference, buckets, local depth
     //
-    // A group that is full gets one bucket more, by itself, so that all groups are well filled at every size of the
-    // index; one of eight buckets is cut into two. If its interval had one place in the directory only, the directory
-    // doubles, which copies 8 bytes for every 30 entries or so. No step touches more than one group's entries
-    // otherwise: 90. (Fagin and others, "Extendible Hashing", 1979; the growth by single buckets answers Larson,
-    // "Linear Hashing with Partial Expansions", 1980, without its uneven fill.)
+    // A full group grows by one bucket, independently of other groups, so the load factor stays high at every index
+    // size. A full group of eight buckets is split in two. If its range had only one directory entry, the directory
+    // doubles first, which copies about 8 bytes per 30 entries. Apart from that, no step touches more than one group,
+    // which has at most 90 entries.
     //
-    // The order of intervals is the order of the hash, so the position where the next one begins is a cursor that stays
-    // good however the index grows: cutting moves no entry past another.
+    // Ranges are ordered by hash, and a split does not change that order. The hash at which the next range starts is
+    // therefore a scan cursor that stays valid while the index grows.
     //
-    // Readers without a lock may look at any time. A place of the directory is written as one word, and the directory
-    // never moves; whatever else they find, they ask the sequence before they believe it.
+    // Lock-free readers may access the index at any time. A directory entry is written as one word, and the directory
+    // never moves. Readers validate everything else that they read with the shard's sequence lock.
+    //
+    // Sources: Fagin et al., "Extendible Hashing", 1979. Growth by single buckets has the goal of Larson, "Linear
+    // Hashing with Partial Expansions", 1980, without its uneven load.
     private const int BucketsShift = 32;
     private const int DepthShift = 40;
-    private const int FreeDirectoryBytes = 4096;   // this much of it counts as part of an empty shard
+    // The first bytes of the directory, which are already counted in the shard's fixed overhead.
+    private const int FreeDirectoryBytes = 4096;
 
     private readonly int _shardBits;
     private readonly EntryMemory _entries;
@@ -40,10 +46,13 @@ internal sealed unsafe class EntryIndex
     private readonly uint[] _emptied;
     private int _depth;
 
-    /// <param name="shardBits">How many top bits of the hash have already chosen the shard.</param>
-    /// <param name="entries">Where the keys are.</param>
-    /// <param name="pages">Where the groups' memory comes from; the first group is taken at once.</param>
-    /// <param name="directory">Where the directory may grow; its length says how far.</param>
+    /// <summary>Creates an empty index with one bucket group.</summary>
+    /// <param name="shardBits">
+    /// The number of top bits of a key's hash that select the shard, and that the index skips.
+    /// </param>
+    /// <param name="entries">The accessor for the shard's entries, used to compare and hash keys.</param>
+    /// <param name="pages">The allocator for bucket groups. The first group is allocated immediately.</param>
+    /// <param name="directory">The address range for the directory. Its length limits the directory's growth.</param>
     public EntryIndex(int shardBits, EntryMemory entries, SlotPages pages, Reservation directory)
     {
         _shardBits = shardBits;
@@ -60,29 +69,44 @@ internal sealed unsafe class EntryIndex
 
     public int Count { get; private set; }
 
-    /// <summary>Referenced here, so that the addresses stay valid as long as this object lives.</summary>
+    /// <summary>
+    /// The address range of the index directory. Holding this reference keeps the range mapped for the lifetime of this
+    /// object.
+    /// </summary>
     public Reservation DirectoryMemory { get; }
 
     private int PageBytes => _pages.Classes.PageBytes;
 
-    /// <summary>The entry of a key. Safe without the lock, but then the sequence says whether it is true.</summary>
+    /// <summary>
+    /// Returns the entry for a key, or 0 if there is none. Safe to call without the shard's lock, but the caller must
+    /// then validate the result with <see cref="ShardSequence"/>.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint Find(scoped ReadOnlySpan<byte> key, ulong hash)
     {
-        // Almost always, the key is that of the first entry with its tag in its home bucket.
+        // Fast path: the key almost always belongs to the first entry with a matching tag in its home bucket.
         ulong place = _directory[Number(hash)];
         var group = new IndexGroup(_entries.At((uint)place), (byte)(place >> BucketsShift));
         uint entry = group.First(hash);
         return entry != 0 && _entries.HasKey(entry, key) ? entry : group.Find(key, hash, _entries);
     }
 
-    /// <summary>Whether this very entry is the one of some key with this hash.</summary>
+    /// <summary>
+    /// Returns whether the index contains the reference <paramref name="entry"/> in the bucket group for
+    /// <paramref name="hash"/>.
+    /// </summary>
     public bool Contains(uint entry, ulong hash) => GroupAt(hash).Contains(entry, hash);
 
-    /// <summary>The same, and it is no tombstone.</summary>
+    /// <summary>
+    /// Returns whether the index contains the reference <paramref name="entry"/> in the bucket group for
+    /// <paramref name="hash"/>, and the entry is not a tombstone.
+    /// </summary>
     public bool ContainsAlive(uint entry, ulong hash) => Contains(entry, hash) && !_entries.IsTombstone(entry);
 
-    /// <summary>Asks for what <see cref="Contains"/> and a policy will look at soon.</summary>
+    /// <summary>
+    /// Prefetches an entry and its home bucket into the CPU cache, before <see cref="Contains"/> and the eviction
+    /// policy access them.
+    /// </summary>
     public void Prefetch(uint entry, ulong hash)
     {
         if (!Sse.IsSupported) return;
@@ -91,14 +115,19 @@ internal sealed unsafe class EntryIndex
         if (_entries.IsWithin(entry)) Sse.Prefetch0(_entries.At(entry));
     }
 
-    /// <summary>Asks for entries that will be looked at one after the other, so that the waits overlap.</summary>
+    /// <summary>
+    /// Prefetches several entries into the CPU cache, so that their cache misses overlap instead of occurring one after
+    /// another.
+    /// </summary>
     public void Prefetch(scoped ReadOnlySpan<uint> entries)
     {
         if (!Sse.IsSupported) return;
         foreach (uint entry in entries) Sse.Prefetch0(_entries.At(entry));
     }
 
-    /// <summary>Asks for the neighbours of an entry in its policy's list.</summary>
+    /// <summary>
+    /// Prefetches the entry's previous and next neighbors in the eviction policy's queue into the CPU cache.
+    /// </summary>
     public void PrefetchNeighbours(uint entry)
     {
         if (!Sse.IsSupported || !_entries.IsWithin(entry)) return;
@@ -107,19 +136,24 @@ internal sealed unsafe class EntryIndex
         Sse.Prefetch0(_entries.At(*(uint*)(start + EntryLayout.Next)));
     }
 
-    /// <summary>The pages to cut anew at most before one more entry can be added.</summary>
+    /// <summary>
+    /// Returns the maximum number of new pages that the index needs to add one entry with the given hash.
+    /// </summary>
     public int PagesNeeded(ulong hash)
     {
         IndexGroup group = GroupAt(hash);
         if (!group.IsFull) return 0;
         if (group.Buckets < IndexGroup.MaxBuckets) return FreeGroups(group.Buckets + 1) > 0 ? 0 : 1;
 
-        // A cut may make two groups of any sizes. More than its own pages are never needed twice.
+        // A split creates two groups, and each may need a new page. Doubling the directory may need more pages.
         int directory = OwnDepth(hash) == _depth ? PagesToDouble() : 0;
         return directory + 2;
     }
 
-    /// <summary>Adds an entry. There must be as many pages as <see cref="PagesNeeded"/> said.</summary>
+    /// <summary>
+    /// Adds an entry to the index, growing or splitting its bucket group if necessary. The caller must have freed the
+    /// number of pages that <see cref="PagesNeeded"/> returned.
+    /// </summary>
     public void Add(uint entry, ulong hash)
     {
         while (GroupAt(hash) is { IsFull: true } group)
@@ -142,10 +176,13 @@ internal sealed unsafe class EntryIndex
         if (group.IsSlack && FreeGroups(group.Buckets - 1) > 0) Resize(hash, group.Buckets - 1);
     }
 
-    /// <summary>The entries of the interval in which a position lies.</summary>
-    /// <param name="position">A position in hash space; moved to where the next interval begins, 0 after the
-    /// last.</param>
-    /// <param name="target">Room for <see cref="IndexGroup.MaxEntries"/>.</param>
+    /// <summary>
+    /// Copies the entry references of the bucket group that covers a hash value, and returns their count.
+    /// </summary>
+    /// <param name="position">
+    /// A hash value. On return, the start of the next group's hash range, or 0 after the last range.
+    /// </param>
+    /// <param name="target">A buffer for at least <see cref="IndexGroup.MaxEntries"/> references.</param>
     public int CopyGroup(ref ulong position, Span<uint> target)
     {
         int count = GroupAt(position).CopyTo(target);
@@ -154,8 +191,10 @@ internal sealed unsafe class EntryIndex
         return count;
     }
 
-    /// <summary>Goes back to one smallest group and frees the rest, if there is no entry.</summary>
-    /// <returns>Whether that freed anything.</returns>
+    /// <summary>
+    /// If the index is empty, shrinks it to a single group of one bucket and frees the remaining memory.
+    /// </summary>
+    /// <returns>True if any memory was freed.</returns>
     public bool TryShrinkToNothing()
     {
         if (Count > 0 || _depth == 0) return false;
@@ -173,7 +212,9 @@ internal sealed unsafe class EntryIndex
         return true;
     }
 
-    /// <summary>All entries, interval by interval. For checks.</summary>
+    /// <summary>
+    /// Enumerates all entries in the index, one bucket group at a time. Intended for consistency checks.
+    /// </summary>
     public IEnumerable<uint> All()
     {
         uint[] group = new uint[IndexGroup.MaxEntries];
@@ -186,21 +227,25 @@ internal sealed unsafe class EntryIndex
         while (position != 0 && position >> 1 >> (63 - _shardBits) == 0);
     }
 
-    /// <summary>Compares the counts with the groups, and asks for every entry by its key.</summary>
+    /// <summary>
+    /// Verifies the index's entry count, and that every entry can be found by its hash. Adds a message to
+    /// <paramref name="faults"/> for each inconsistency.
+    /// </summary>
     public void Check(ICollection<string> faults)
     {
         uint[] found = [.. All()];
-        if (found.Length != Count) faults.Add($"the index holds {found.Length} entries, and counts {Count}");
+        if (found.Length != Count) faults.Add($"the index has {found.Length} entries, but its count is {Count}");
         foreach (uint entry in found)
         {
-            if (!Contains(entry, _entries.HashOf(entry))) faults.Add($"{entry} does not stand where its hash says");
+            if (!Contains(entry, _entries.HashOf(entry))) faults.Add($"entry {entry} cannot be found by its hash");
         }
     }
 
     private static ulong Place(uint group, int buckets, int depth) =>
         group | ((ulong)buckets << BucketsShift) | ((ulong)depth << DepthShift);
 
-    // Two shifts, because a shift by 64 would be none.
+    // Returns the directory index for a hash: the _depth bits that follow the shard bits. The shift is done in two
+    // steps because C# treats a shift by 64 as a shift by 0.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private nuint Number(ulong hash) => (nuint)((hash << _shardBits) >> 1 >> (63 - _depth));
 
@@ -219,7 +264,10 @@ internal sealed unsafe class EntryIndex
     private int DirectoryPages(int depth) =>
         (int)((Math.Max(0, ((long)sizeof(ulong) << depth) - FreeDirectoryBytes) + PageBytes - 1) / PageBytes);
 
-    /// <summary>Gives the group of a hash another number of buckets.</summary>
+    /// <summary>
+    /// Replaces the bucket group that covers <paramref name="hash"/> with a new group of <paramref name="buckets"/>
+    /// buckets, and rehashes its entries.
+    /// </summary>
     private void Resize(ulong hash, int buckets)
     {
         Span<uint> references = stackalloc uint[IndexGroup.MaxEntries];
@@ -234,7 +282,9 @@ internal sealed unsafe class EntryIndex
         Free(old, oldBuckets);
     }
 
-    /// <summary>Cuts the interval of a hash in two.</summary>
+    /// <summary>
+    /// Splits the hash range that contains <paramref name="hash"/> into two halves, each with its own bucket group.
+    /// </summary>
     private void Cut(ulong hash)
     {
         if (OwnDepth(hash) == _depth) Double();
@@ -252,7 +302,10 @@ internal sealed unsafe class EntryIndex
         Free(old, IndexGroup.MaxBuckets);
     }
 
-    /// <summary>Makes the group of one half of an interval.</summary>
+    /// <summary>
+    /// Creates the bucket group for one half of a split hash range, fills it with that half's entries, and stores it in
+    /// the directory.
+    /// </summary>
     private void CutOff(
         ulong half, int depth, int entries, ulong upper, Span<uint> references, Span<ulong> hashes)
     {
@@ -274,8 +327,9 @@ internal sealed unsafe class EntryIndex
         return group;
     }
 
-    // Groups of one size come and go in waves, as intervals fill alike; so pages of sizes that few have any more are
-    // emptied at once, and not only when pages run out.
+    // Frees a bucket group, and compacts one page of its size class if that class has many free blocks. Hash ranges
+    // fill at the same rate, so many groups outgrow a size class at about the same time. Compacting immediately,
+    // instead of only when pages run out, returns those pages early.
     private void Free(uint group, int buckets)
     {
         _pages.Free(group);
@@ -298,7 +352,10 @@ internal sealed unsafe class EntryIndex
         _pages.Free(from);
     }
 
-    /// <summary>Any hash of a group's interval: that of an entry, or, if it has none, found in the directory.</summary>
+    /// <summary>
+    /// Returns a hash that lies in a bucket group's range: the hash of one of its entries or, for an empty group, a
+    /// hash derived from its position in the directory.
+    /// </summary>
     private ulong HashWithin(uint group, int buckets)
     {
         Span<uint> references = stackalloc uint[IndexGroup.MaxEntries];
@@ -308,7 +365,10 @@ internal sealed unsafe class EntryIndex
         return number << 1 << (63 - _depth) >> _shardBits;
     }
 
-    /// <summary>Writes every place of an interval.</summary>
+    /// <summary>
+    /// Writes the encoded group <paramref name="place"/> to every directory entry of the hash range that contains
+    /// <paramref name="hash"/>.
+    /// </summary>
     private void Publish(ulong hash, ulong place)
     {
         int wider = _depth - (byte)(place >> DepthShift);
@@ -317,12 +377,13 @@ internal sealed unsafe class EntryIndex
     }
 
     /// <summary>
-    /// Doubles the directory in place, from its end, so that nothing is overwritten before it was read.
+    /// Doubles the index directory in place. Copies from the end, so that no directory entry is overwritten before it
+    /// is read.
     /// </summary>
     private void Double()
     {
         bool taken = _depth < _maxDepth && _pages.TryWithhold(PagesToDouble());
-        if (!taken) throw new InvalidOperationException("The index was not given the pages that it asked for.");
+        if (!taken) throw new InvalidOperationException("There are not enough free pages to double the index.");
         for (nint i = ((nint)1 << _depth) - 1; i >= 0; i--)
         {
             ulong place = _directory[i];
@@ -333,13 +394,16 @@ internal sealed unsafe class EntryIndex
         _depth++;
     }
 
-    /// <summary>The entries of a group and their hashes, which are made from the keys again.</summary>
+    /// <summary>
+    /// Copies the entry references of the bucket group that covers <paramref name="hash"/>, recomputes their key
+    /// hashes, and returns their count.
+    /// </summary>
     private int CopyHashed(ulong hash, Span<uint> references, Span<ulong> hashes)
     {
         int count = GroupAt(hash).CopyTo(references);
         if (Sse.IsSupported)
         {
-            // All lines are asked for before the first is needed: the waits overlap.
+            // Prefetch all entries before hashing the first one, so that the cache misses overlap.
             foreach (uint entry in references[..count]) Sse.Prefetch0(_entries.At(entry));
         }
 

@@ -8,25 +8,29 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Index;
 
-/// <summary>Up to eight buckets side by side: all entries of one interval of hash space.</summary>
-/// <param name="start">The first bucket.</param>
-/// <param name="buckets">How many there are.</param>
+/// <summary>
+/// A small hash table of one to eight contiguous buckets, which indexes all entries in one hash range of an
+/// <see cref="EntryIndex"/>.
+/// </summary>
+/// <param name="start">The address of the group's first bucket.</param>
+/// <param name="buckets">The number of buckets in the group.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly unsafe struct IndexGroup(byte* start, int buckets)
 {
-    // A bucket is one line of the cache:
+    // Each bucket fills one 64-byte cache line:
     //
-    //     0                                      48                       60       61      62
-    //     ┌──────────────────────────────────────┬────────────────────────┬────────┬───────┬──────┐
-    //     │ 12 references of 32 bits; 0 = free   │ 12 tags of 8 bits      │ passed │ count │ free │
-    //     └──────────────────────────────────────┴────────────────────────┴────────┴───────┴──────┘
+    //     0                                      48                       60         61      62
+    //     ┌──────────────────────────────────────┬────────────────────────┬──────────┬───────┬────────┐
+    //     │ 12 references of 32 bits; 0 = free   │ 12 tags of 8 bits      │ overflow │ count │ unused │
+    //     └──────────────────────────────────────┴────────────────────────┴──────────┴───────┴────────┘
     //
-    // The home of a key is the bucket that the low half of its hash names; the tag is the lowest byte. An entry whose
-    // home is full lies in the next bucket with room, around the end to the beginning, and every full bucket on its way
-    // counts it under "passed": so a search ends at the first bucket with none, and removing leaves no marks.
-    // "count" is that of the whole group and stands in its first bucket alone.
+    // The low 32 bits of a key's hash select its home bucket, and the lowest byte is its tag. If the home bucket is
+    // full, the entry is stored in the next bucket with a free position, wrapping around, and the overflow count of
+    // each skipped bucket is incremented. A lookup stops at the first bucket whose overflow count is 0, so a removal
+    // needs no deletion marker. "count" is the number of entries in the whole group, and is stored in the first bucket
+    // only.
     //
-    // Fifteen sixteenths of the places may be taken; then the group gets one bucket more.
+    // The maximum load factor is 15/16. At that load, the group grows by one bucket.
     public const int MaxBuckets = SizeClasses.MaxGroupBuckets;
     public const int BucketBytes = SizeClasses.BucketBytes;
     public const int PlacesPerBucket = 12;
@@ -43,13 +47,18 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
 
     public bool IsFull => Count >= Limit(buckets);
 
-    /// <summary>Whether a bucket less would hold the entries, with some room before it has to come back.</summary>
+    /// <summary>
+    /// Whether the group should shrink: its entries would fit in one bucket fewer, with enough free positions that the
+    /// group would not have to grow again soon.
+    /// </summary>
     public bool IsSlack => buckets > 1 && Count < Limit(buckets - 1) - PlacesPerBucket;
 
-    /// <summary>How many entries a number of buckets may hold.</summary>
+    /// <summary>Returns the maximum number of entries in a group of <paramref name="buckets"/> buckets.</summary>
     public static int Limit(int buckets) => buckets * PlacesPerBucket * 15 / 16;
 
-    /// <summary>The fewest buckets that hold a number of entries and one more.</summary>
+    /// <summary>
+    /// Returns the smallest number of buckets that can hold <paramref name="entries"/> entries plus one more.
+    /// </summary>
     public static int BucketsFor(int entries)
     {
         int buckets = 1;
@@ -59,7 +68,10 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
 
     public void Clear() => new Span<byte>(start, buckets * BucketBytes).Clear();
 
-    /// <summary>The first entry with the tag of a hash in its home bucket; 0 = none. As safe as Find.</summary>
+    /// <summary>
+    /// Returns the first entry in the hash's home bucket whose tag matches the hash, or 0 if there is none. Safe
+    /// without the shard's lock, but the result may then be wrong.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint First(ulong hash)
     {
@@ -69,7 +81,8 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
     }
 
     /// <summary>
-    /// The entry of a key. Safe in a group that changes or has become something else: then anything comes.
+    /// Returns the entry for a key, or 0 if the group has none. Safe to call while the group is being modified or after
+    /// it was freed, but the result is then arbitrary.
     /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public uint Find(scoped ReadOnlySpan<byte> key, ulong hash, EntryMemory entries)
@@ -91,10 +104,13 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
         return 0;
     }
 
-    /// <summary>Whether an entry with this hash is here.</summary>
+    /// <summary>
+    /// Returns whether the group contains the reference <paramref name="entry"/>, searching from the home bucket of
+    /// <paramref name="hash"/>.
+    /// </summary>
     public bool Contains(uint entry, ulong hash) => entry != 0 && TryLocate(entry, hash, out _, out _);
 
-    /// <summary>Adds an entry; there must be a place.</summary>
+    /// <summary>Adds an entry to the bucket group, which must not be full.</summary>
     public void Add(uint entry, ulong hash)
     {
         int home = HomeOf(hash);
@@ -115,13 +131,18 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
         }
     }
 
-    /// <summary>Puts another reference in the place of an entry that is here.</summary>
+    /// <summary>
+    /// Replaces the reference <paramref name="entry"/> in the group with the reference <paramref name="other"/>, which
+    /// must have the same key hash.
+    /// </summary>
     public void Replace(uint entry, uint other, ulong hash)
     {
         if (TryLocate(entry, hash, out byte* bucket, out int place)) ((uint*)bucket)[place] = other;
     }
 
-    /// <summary>Takes out an entry that is here.</summary>
+    /// <summary>
+    /// Removes an entry from the bucket group, and decrements the overflow counts of the buckets that it had skipped.
+    /// </summary>
     public void Remove(uint entry, ulong hash)
     {
         if (!TryLocate(entry, hash, out byte* found, out int place)) return;
@@ -136,8 +157,10 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
         }
     }
 
-    /// <summary>Copies the references out.</summary>
-    /// <param name="target">Room for <see cref="MaxEntries"/>.</param>
+    /// <summary>
+    /// Copies all entry references in the group to <paramref name="target"/>, and returns their count.
+    /// </summary>
+    /// <param name="target">A buffer for at least <see cref="MaxEntries"/> references.</param>
     public int CopyTo(Span<uint> target)
     {
         int count = 0;
@@ -153,7 +176,7 @@ internal readonly unsafe struct IndexGroup(byte* start, int buckets)
         return count;
     }
 
-    /// <summary>Asks for the home bucket of a hash.</summary>
+    /// <summary>Prefetches the home bucket of a hash into the CPU cache.</summary>
     public void Prefetch(ulong hash) => Sse.Prefetch0(start + HomeOf(hash) * BucketBytes);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -5,43 +5,49 @@ using Pinyon.Store.Index;
 
 namespace Pinyon.Store.Observation;
 
-/// <summary>Reads on their way to the policy, which learns of them later and not of all.</summary>
+/// <summary>
+/// A lossy, striped buffer that records lock-free reads, so that they can be applied to the eviction policy later in
+/// batches.
+/// </summary>
 internal sealed unsafe class HitRing
 {
-    // A reader may not touch the policy's lists without the lock, and waiting for it would cost more than the read. So
-    // it leaves what it read in a small ring. A reader that finds its ring full, and the lock free, tells the policy
-    // what is in it; a writer that looks for a victim tells all rings first. If the lock is taken, the oldest reads are
-    // overwritten: a policy lives well without some of many. (The idea is that of BP-Wrapper, Ding, Jiang and Zhang,
-    // 2009.)
+    // Updating the eviction policy's queues requires the shard's lock, and waiting for the lock would cost more than
+    // the read. A reader therefore records the read in a small ring buffer. When a reader finds its ring full and the
+    // lock free, it drains that ring into the policy. A writer drains all rings before it evicts. If the lock is busy,
+    // the oldest reads are overwritten; losing some reads barely affects the policy. Source: Ding, Jiang and Zhang,
+    // "BP-Wrapper", 2009.
     //
-    // Each thread has a stripe of its own, by its small number, so counting needs no atomic step: that would cost as
-    // much as the rest of the read, because it also keeps the processor from starting on the next one. A reader tells
-    // its own stripe alone: those of others lie in the caches of other cores, and fetching them would cost both sides
-    // more than the reads themselves. Threads with greater numbers share the last stripe, and count atomically. So the
-    // counts are exact.
+    // Each thread with a small managed thread ID has its own ring (a stripe), so recording needs no atomic instruction.
+    // An atomic instruction would cost as much as the rest of the read, because it also prevents the processor from
+    // overlapping the next read. A reader drains only its own stripe: other stripes are in other cores' caches, and
+    // fetching them would cost both cores more than the reads themselves. Threads with higher IDs share the last stripe
+    // and update its counters atomically, so the hit and miss counts are exact.
     //
-    // Two threads of the last stripe may overtake each other by a whole ring and leave the entry of one beside the
-    // hash of the other: the index is asked whether the entry stands where the hash says, before the policy hears of
-    // it. What an entry was when it was read does not matter: only what is there now is reported.
+    // On the shared stripe, one thread can overtake another by a whole ring and leave one thread's entry paired with
+    // the other's hash. An entry may also have been removed or replaced since it was read. Before a read is applied to
+    // the policy, the index is therefore checked for that entry under that hash.
     private const int Stripes = 32;
     private const int Shared = Stripes - 1;
-    private const int HotKeySample = 8;   // one read in eight is enough to know a hot key by
+    // Only one read in eight is passed to the hot key sketch, which is enough to detect hot keys.
+    private const int HotKeySample = 8;
     private const int Mask = HitStripe.Length - 1;
 
     private const int Expected = 4;
 
     private readonly OwnStripe?[] _stripes = new OwnStripe?[Stripes];
-    private uint _used;   // a bit for each stripe that was ever used
+    private uint _used; // A bit mask of the stripes that have been allocated.
 
-    /// <summary>What the stripes take, of as many threads as most shards ever see.</summary>
+    /// <summary>
+    /// The estimated memory usage of the read buffer in bytes, assuming a typical number of reader threads.
+    /// </summary>
     public static long Bytes => Stripes * sizeof(ulong) + Expected * sizeof(HitStripe);
 
-    public long Reads => _stripes.Sum(own => own?.Stripe.Reads ?? 0);
+    public long Reads => _stripes.Sum(holder => holder?.Stripe.Reads ?? 0);
 
-    public long Misses => _stripes.Sum(own => own?.Stripe.Misses ?? 0);
+    public long Misses => _stripes.Sum(holder => holder?.Stripe.Misses ?? 0);
 
-    /// <summary>Counts a read that found its entry.</summary>
-    /// <returns>Whether the ring is full: its reads should be passed to the policy now.</returns>
+    /// <summary>Records a cache hit in the current thread's stripe.</summary>
+    /// <returns>True if the stripe is full and should be drained into the eviction policy.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool Hit(uint entry, ulong hash)
     {
@@ -55,8 +61,8 @@ internal sealed unsafe class HitRing
         return number - stripe.Told >= Mask;
     }
 
-    /// <summary>Counts a read that found nothing.</summary>
-    /// <returns>Whether the ring is full: its reads should be passed to the policy now.</returns>
+    /// <summary>Records a cache miss in the current thread's stripe.</summary>
+    /// <returns>True if the stripe is full and should be drained into the eviction policy.</returns>
     public bool Miss(ulong hash)
     {
         int own = Math.Min(Environment.CurrentManagedThreadId, Shared);
@@ -66,7 +72,10 @@ internal sealed unsafe class HitRing
         return Hit(0, hash);
     }
 
-    /// <summary>Tells policy and sketch of what all threads have read since the last time. Under the lock.</summary>
+    /// <summary>
+    /// Applies the buffered reads of all threads to the eviction policy and the hot key sketch. The caller must hold
+    /// the shard's lock.
+    /// </summary>
     public void Tell(IEvictionPolicy policy, HotKeySketch hotKeys, EntryIndex index, long now)
     {
         for (uint used = Volatile.Read(ref _used); used != 0; used &= used - 1)
@@ -75,7 +84,10 @@ internal sealed unsafe class HitRing
         }
     }
 
-    /// <summary>Tells policy and sketch of what this thread has read since the last time. Under the lock.</summary>
+    /// <summary>
+    /// Applies the current thread's buffered reads to the eviction policy and the hot key sketch. The caller must hold
+    /// the shard's lock.
+    /// </summary>
     public void TellOwn(IEvictionPolicy policy, HotKeySketch hotKeys, EntryIndex index, long now) =>
         TellStripe(Math.Min(Environment.CurrentManagedThreadId, Shared), policy, hotKeys, index, now);
 

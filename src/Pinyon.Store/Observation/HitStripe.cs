@@ -3,25 +3,32 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Store.Observation;
 
 /// <summary>
-/// Reads of one thread, or of the threads that have none of their own, on separate lines of the cache.
+/// One stripe of a <see cref="HitRing"/>: a ring buffer of the recent reads of one thread, or of all threads that share
+/// the last stripe. The struct is padded to avoid false sharing.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Size = 1024)]
 internal unsafe struct HitStripe
 {
     public const int Length = 64;
 
-    /// <summary>How many reads there were; the last of them stand in the two rings.</summary>
+    /// <summary>
+    /// The total number of reads that this stripe has recorded. The most recent reads are stored in
+    /// <see cref="Entries"/> and <see cref="Hashes"/>.
+    /// </summary>
     public long Reads;
 
-    /// <summary>How many of them found nothing.</summary>
+    /// <summary>The number of recorded reads that found no entry.</summary>
     public long Misses;
 
-    /// <summary>How many of them were passed to the policy, or never will be. Written under the lock.</summary>
+    /// <summary>
+    /// The number of recorded reads that were applied to the eviction policy or overwritten before that. Written only
+    /// under the shard's lock.
+    /// </summary>
     public long Told;
 
-    /// <summary>The entries that were found; 0 = none was.</summary>
+    /// <summary>A ring buffer of the entries that recent reads found. 0 represents a miss.</summary>
     public fixed uint Entries[Length];
 
-    /// <summary>The hashes that were asked for.</summary>
+    /// <summary>A ring buffer of the key hashes of recent reads, parallel to <see cref="Entries"/>.</summary>
     public fixed ulong Hashes[Length];
 }

@@ -2,9 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Observation;
 
-/// <summary>A key that is read often.</summary>
-/// <param name="Hash">Its hash.</param>
-/// <param name="Entry">Where its entry lay when it was last read.</param>
-/// <param name="Rate">Reads per second, of late.</param>
+/// <summary>A frequently read key, as reported by <see cref="HotKeySketch"/>.</summary>
+/// <param name="Hash">The hash of the key.</param>
+/// <param name="Entry">
+/// The reference of the key's entry at the last recorded read. The entry may have moved or been removed since.
+/// </param>
+/// <param name="Rate">The recent read rate, in reads per second.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct HotEntry(ulong Hash, uint Entry, double Rate);

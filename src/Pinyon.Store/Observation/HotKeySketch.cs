@@ -1,27 +1,33 @@
 namespace Pinyon.Store.Observation;
 
-/// <summary>Finds the keys that are read most, and how often, in a few hundred bytes.</summary>
+/// <summary>
+/// Tracks a shard's most frequently read keys and estimates their read rates, using a small fixed amount of memory.
+/// </summary>
 internal sealed class HotKeySketch
 {
-    // Space-Saving with counters that fade. There are a few counters. A key that has one adds to it; a key that has
-    // none takes over the smallest and goes on counting from there, so that a key read more often than the smallest
-    // counter can never be missed, and a counter is too high by at most what it took over [1]. All counters lose half
-    // in every half-life, which makes a counter proportional to a rate: a key read r times a second settles at
-    // r * half-life / ln 2, and yesterday's hot key gives up its place within a few half-lives.
+    // This is the Space-Saving algorithm with exponentially decaying counters. A read of a tracked key increments the
+    // key's counter. An untracked key takes over the smallest counter and inherits its count. A key that is read more
+    // often than the smallest count is therefore never missed, and a counter overestimates by at most its inherited
+    // count. All counters halve once per half-life, which makes a counter proportional to a rate: for a key that is
+    // read r times per second, it converges to r * half-life / ln 2. A key that is no longer hot is displaced within a
+    // few half-lives.
     //
-    // More counters find the order further down, at the expense of a longer search for the smallest; 64 are searched in
-    // the time of a cache miss. Keys are known by their 64-bit hash and by where their entry lies, so nothing is
-    // allocated, and the caller that asks for the hottest looks the names up.
+    // More counters would rank more keys, but make the search for the smallest counter slower. Searching 64 counters
+    // takes about as long as one CPU cache miss. Keys are identified by their 64-bit hash and entry reference, so
+    // nothing is allocated; the caller looks up the key bytes when it reports the hot keys.
     //
-    // [1] A. Metwally, D. Agrawal, A. El Abbadi, "Efficient Computation of Frequent and Top-k Elements in Data
-    //     Streams", ICDT 2005.
+    // Source: A. Metwally, D. Agrawal, A. El Abbadi, "Efficient Computation of Frequent and Top-k Elements in Data
+    // Streams", ICDT 2005.
 
     private const int Capacity = 64;
 
-    /// <summary>What a sketch takes.</summary>
+    /// <summary>The memory that the sketch's arrays use, in bytes.</summary>
     public const int Bytes = Capacity * (sizeof(ulong) + sizeof(uint) + sizeof(double) + sizeof(double));
 
-    /// <summary>In milliseconds. Longer is steadier, at the expense of noticing a change later.</summary>
+    /// <summary>
+    /// The half-life of the read counters, in milliseconds. A longer half-life gives steadier rates but detects changes
+    /// later.
+    /// </summary>
     private const double HalfLife = 10_000;
 
     private readonly ulong[] _hashes = new ulong[Capacity];
@@ -30,10 +36,14 @@ internal sealed class HotKeySketch
     private readonly double[] _inherited = new double[Capacity];
     private long _fadedAt;
 
-    /// <summary>Counts reads of a key.</summary>
-    /// <param name="hash">The key's hash.</param>
-    /// <param name="entry">Where its entry lies now.</param>
-    /// <param name="reads">How many reads this one stands for, where only some are reported.</param>
+    /// <summary>
+    /// Records reads of a key. If the key is not tracked, it replaces the key with the smallest count.
+    /// </summary>
+    /// <param name="hash">The hash of the key.</param>
+    /// <param name="entry">The current reference of the key's entry.</param>
+    /// <param name="reads">
+    /// The number of reads to add. Greater than 1 if the caller reports only a sample of the reads.
+    /// </param>
     public void Touch(ulong hash, uint entry, int reads = 1)
     {
         int place = _hashes.AsSpan().IndexOf(hash);
@@ -48,7 +58,9 @@ internal sealed class HotKeySketch
         _counts[place] += reads;
     }
 
-    /// <summary>Lets time pass over the counters. Call it every second or so.</summary>
+    /// <summary>
+    /// Applies exponential decay to all read counters for the time since the last call. Call about once per second.
+    /// </summary>
     public void Fade(long now)
     {
         if (now <= _fadedAt)
@@ -65,8 +77,11 @@ internal sealed class HotKeySketch
         }
     }
 
-    /// <summary>The keys with the highest rates first; rates that may be an inheritance are left out.</summary>
-    /// <param name="count">How many at most.</param>
+    /// <summary>
+    /// Returns the tracked keys in descending order of read rate. Omits unreliable keys, which inherited at least half
+    /// of their count from a displaced key.
+    /// </summary>
+    /// <param name="count">The maximum number of keys to return.</param>
     public IReadOnlyList<HotEntry> Top(int count) =>
     [
         .. Enumerable.Range(0, Capacity)

@@ -1,6 +1,9 @@
 namespace Pinyon.Store.Observation;
 
-/// <summary>Holds a stripe where it can be made when its thread first comes.</summary>
+/// <summary>
+/// Wraps a <see cref="HitStripe"/> in a heap object, so that the stripe can be allocated lazily on a thread's first
+/// read.
+/// </summary>
 internal sealed class OwnStripe
 {
     public HitStripe Stripe;

@@ -2,17 +2,22 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>What is known of the pages of one size class.</summary>
+/// <summary>
+/// The slab allocator's bookkeeping for one size class: its list of partially filled pages and its counts.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ClassState
 {
-    /// <summary>The listed pages, newest first: those with a free slot. Slots are taken from the first.</summary>
+    /// <summary>
+    /// The first page in the list of this size class's pages that have a free block, or 0 if there is none. The list is
+    /// ordered newest first, and blocks are allocated from this page.
+    /// </summary>
     public int First;
     public int Last;
 
-    /// <summary>Free slots in all pages of the class.</summary>
+    /// <summary>The number of free blocks in all pages of the size class.</summary>
     public int FreeSlots;
 
-    /// <summary>Pages of the class.</summary>
+    /// <summary>The number of pages that are assigned to the size class.</summary>
     public int Pages;
 }

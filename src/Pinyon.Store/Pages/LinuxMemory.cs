@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>The three calls of Linux that an address range needs.</summary>
+/// <summary>
+/// P/Invoke declarations for the Linux system calls that manage virtual memory: <c>mmap</c>, <c>munmap</c> and
+/// <c>madvise</c>.
+/// </summary>
 internal static unsafe partial class LinuxMemory
 {
     public const int ReadWrite = 1 | 2;

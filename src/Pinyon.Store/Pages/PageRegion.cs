@@ -1,29 +1,37 @@
 namespace Pinyon.Store.Pages;
 
-/// <summary>A range of memory in pages, shared by as many shards as its references can serve.</summary>
+/// <summary>
+/// A contiguous range of virtual memory from which several shards rent fixed-size pages. A region is limited to the 16
+/// GiB that 32-bit entry references can address.
+/// </summary>
 internal sealed class PageRegion
 {
-    // Pages are handed out from the beginning, whichever shard asks: so what is in use is dense, and large pages of
-    // the system fit it. Looking up an address then costs the processor one step instead of several misses of its own;
-    // of memory it costs half a large page for the whole region, and not for every shard. No page is ever handed out
-    // beyond the sum of what the shards may have, so the process cannot occupy more than that either.
+    // Pages are handed out from the start of the region, regardless of the shard. The used memory is therefore dense
+    // and suits the operating system's huge pages, which avoid TLB misses. Huge pages then waste half a huge page per
+    // region on average, instead of per shard. The region has only as many pages as the shards' limits add up to, so
+    // the process cannot use more than that.
     private const long LargePagesFrom = 16 << 20;
 
-    /// <summary>A reference counts in units of four bytes, so that 32 bits reach over 16 GiB.</summary>
+    /// <summary>
+    /// The shift that converts a 32-bit reference to a byte offset. References count in units of four bytes, so they
+    /// can address 16 GiB.
+    /// </summary>
     public const int UnitBits = 2;
 
     /// <summary>
-    /// What lies behind the last page: a reader without a lock may follow a nonsense length that begins in its last
-    /// bytes.
+    /// The size of the readable padding after the region's last page, in bytes. The padding prevents an access
+    /// violation when a lock-free reader follows an invalid length past the last page.
     /// </summary>
     public const int GuardBytes = 128 << 10;
 
     private readonly Lock _lock = new();
-    private int _fresh = 1;   // page 0 is never handed out, so that reference 0 can mean none
+    // The next page that was never used. Page 0 is never handed out, so that the reference 0 can mean "none".
+    private int _fresh = 1;
     private int _cold;
 
-    /// <param name="pages">How many pages the shards may have together.</param>
-    /// <param name="pageBytes">Their size.</param>
+    /// <summary>Reserves the address space for a region.</summary>
+    /// <param name="pages">The total number of pages that the region's shards may use.</param>
+    /// <param name="pageBytes">The size of a page, in bytes.</param>
     public PageRegion(int pages, int pageBytes)
     {
         PageBytes = pageBytes;
@@ -36,10 +44,16 @@ internal sealed class PageRegion
 
     public Reservation Memory { get; }
 
-    /// <summary>What is known of each page; belongs to the shard that has the page.</summary>
+    /// <summary>
+    /// The bookkeeping of each page, indexed by page number. While a shard rents a page, only that shard modifies the
+    /// page's element.
+    /// </summary>
     public PageState[] States { get; }
 
-    /// <summary>Hands out a page. There is one as long as no shard takes more than it may.</summary>
+    /// <summary>
+    /// Returns the number of an unused page and marks it as rented. A page is always available, provided that no shard
+    /// exceeds its page limit.
+    /// </summary>
     public int Take()
     {
         lock (_lock)
@@ -51,7 +65,9 @@ internal sealed class PageRegion
         }
     }
 
-    /// <summary>Takes a page back, and gives its memory back to the system.</summary>
+    /// <summary>
+    /// Returns a page to the region's free list, and releases its physical memory to the operating system.
+    /// </summary>
     public void Return(int number)
     {
         Memory.Release((long)number * PageBytes, PageBytes);

@@ -2,6 +2,6 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>Where a shard's pages come from, and the number under which it takes them.</summary>
+/// <summary>The region from which a shard rents its pages, and the shard's owner ID within that region.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PageSource(PageRegion Region, short Owner);

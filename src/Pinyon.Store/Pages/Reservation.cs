@@ -2,19 +2,25 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>A range of addresses, zero at first, whose memory comes when it is touched.</summary>
+/// <summary>
+/// A reserved range of virtual memory that initially reads as zeros. The operating system commits physical memory on
+/// first access.
+/// </summary>
 /// <remarks>
-/// Readers without a lock may look at any address of the range at any time, also while the store is being disposed:
-/// so <see cref="Empty"/> gives the memory back and keeps the addresses, and only the finalizer of the handle unmaps
-/// them, when nothing refers to this object any more. Code that uses <see cref="Start"/> keeps the object alive.
+/// Lock-free readers may access any address in the range at any time, even while the store is being disposed.
+/// <see cref="Empty"/> therefore releases the physical memory but keeps the addresses mapped. Only the finalizer unmaps
+/// the range, once this object is unreachable. Code that uses <see cref="Start"/> must keep this object alive.
 /// </remarks>
 internal sealed unsafe class Reservation : SafeHandle
 {
-    /// <summary>What one entry of the processor's tables can cover, besides small pages of 4 KiB.</summary>
+    /// <summary>
+    /// The size of a huge page: 2 MiB. One TLB entry covers a huge page, instead of a normal page of 4 KiB.
+    /// </summary>
     public const int LargePageBytes = 2 << 20;
 
-    /// <param name="length">The bytes to reserve.</param>
-    /// <exception cref="IOException">The system has no such range to give.</exception>
+    /// <summary>Reserves a range of virtual memory.</summary>
+    /// <param name="length">The size of the range, in bytes.</param>
+    /// <exception cref="IOException">The operating system could not reserve the range.</exception>
     public Reservation(long length)
         : base(IntPtr.Zero, ownsHandle: true)
     {
@@ -24,7 +30,7 @@ internal sealed unsafe class Reservation : SafeHandle
         Start = (byte*)(((nuint)start + LargePageBytes - 1) / LargePageBytes * LargePageBytes);
     }
 
-    /// <summary>The first address; aligned to a large page.</summary>
+    /// <summary>The first address of the range, aligned to <see cref="LargePageBytes"/>.</summary>
     public byte* Start { get; }
 
     public long Length { get; }
@@ -32,24 +38,27 @@ internal sealed unsafe class Reservation : SafeHandle
     public override bool IsInvalid => handle == IntPtr.Zero;
 
     /// <summary>
-    /// Gives the memory of a part back; it reads as zeros from then on (elsewhere it stays as it is).
+    /// Releases the physical memory of part of the range to the operating system. On Linux, that part then reads as
+    /// zeros. On other systems, this method does nothing.
     /// </summary>
-    /// <param name="offset">A multiple of the system's page.</param>
-    /// <param name="length">A multiple of the system's page.</param>
+    /// <param name="offset">The start of the part, in bytes. Must be a multiple of the system's page size.</param>
+    /// <param name="length">The length of the part, in bytes. Must be a multiple of the system's page size.</param>
     public void Release(long offset, long length)
     {
         if (OperatingSystem.IsLinux()) _ = LinuxMemory.Advise(Start + offset, (nuint)length, LinuxMemory.DontNeed);
     }
 
-    /// <summary>Asks for large pages when memory is touched from now on.</summary>
-    /// <remarks>Not for the first one: a store that is nearly empty would take 2 MiB.</remarks>
+    /// <summary>Advises Linux to back the range with transparent huge pages from now on.</summary>
+    /// <remarks>
+    /// The first 2 MiB are excluded, because a nearly empty store would otherwise use a whole huge page.
+    /// </remarks>
     public void PreferLargePages()
     {
         if (!OperatingSystem.IsLinux() || Length <= LargePageBytes) return;
         _ = LinuxMemory.Advise(Start + LargePageBytes, (nuint)(Length - LargePageBytes), LinuxMemory.HugePage);
     }
 
-    /// <summary>Gives all memory back and keeps the addresses.</summary>
+    /// <summary>Releases all physical memory of the range to the operating system. The addresses stay mapped.</summary>
     public void Empty() => Release(0, Length);
 
     private nuint Whole => (nuint)Length + LargePageBytes;
@@ -68,6 +77,6 @@ internal sealed unsafe class Reservation : SafeHandle
         return start != LinuxMemory.Failed
             ? start
             : throw new IOException(
-                $"The system refused to reserve {length} bytes of addresses (error {Marshal.GetLastPInvokeError()}).");
+                $"Could not reserve {length} bytes of virtual memory (mmap error {Marshal.GetLastPInvokeError()}).");
     }
 }

@@ -2,22 +2,24 @@ using System.Numerics;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>The sizes of slot that a shard's pages are cut into.</summary>
+/// <summary>The table of block sizes (size classes) that a shard's slab allocator uses.</summary>
 internal sealed class SizeClasses
 {
-    // An entry takes the smallest slot that holds it. Steps of four bytes up to 256 waste at most three of them; above,
-    // sixteen steps per doubling waste at most 1/16:
+    // An entry uses the smallest block that fits it. Up to 256 bytes, the sizes grow in steps of 4 bytes, which wastes
+    // at most 3 bytes. Above that, there are 16 sizes per doubling, which wastes at most 1/16 of a block:
     //
-    //     24 28 32 … 252 256 | 272 288 … 496 512 | 544 … 1024 | … | … 15 KiB 16 KiB      a quarter of a page at most
+    //     24 28 32 … 252 256 | 272 288 … 496 512 | 544 … 1024 | … | … 15 KiB 16 KiB      at most a quarter of a page
     //
-    // Behind the classes of entries stand two for the pieces of long values (a quarter of a page, and a page), and one
-    // for each size that a group of the index can have. Each class in use leaves a page partly empty, so a shard of few
-    // pages takes coarser steps: sixteen bytes, then eight per doubling.
+    // The entry classes are followed by two classes for the segments of large values (a quarter page and a full page),
+    // and by one class for each size of an index bucket group. Every class in use leaves one page partly empty, so a
+    // shard with few pages uses coarser steps: 16 bytes, and then 8 sizes per doubling.
     private const int Smallest = 24;
     private const int FineLimit = 256;
     private const int ManyPages = 1024;
 
-    /// <summary>A group of the index has at most eight buckets, each one line of the processor's cache.</summary>
+    /// <summary>
+    /// The maximum number of buckets in one bucket group of the index. Each bucket is one CPU cache line.
+    /// </summary>
     public const int MaxGroupBuckets = 8;
     public const int BucketBytes = 64;
 
@@ -26,8 +28,11 @@ internal sealed class SizeClasses
     private readonly int _stepsPerDoublingBits;
     private readonly int _firstCoarse;
 
-    /// <param name="pageBytes">A power of two, at least 4 KiB.</param>
-    /// <param name="pages">How many pages there are to divide; decides how fine the steps are.</param>
+    /// <summary>Computes the size classes for a shard.</summary>
+    /// <param name="pageBytes">The page size in bytes: a power of two, at least 4 KiB.</param>
+    /// <param name="pages">
+    /// The number of pages in the shard. A shard with more pages gets more closely spaced size classes.
+    /// </param>
     public SizeClasses(int pageBytes, long pages)
     {
         PageBytes = pageBytes;
@@ -56,10 +61,15 @@ internal sealed class SizeClasses
 
     public int PageBytes { get; }
 
-    /// <summary>The largest slot of an entry; what does not fit goes on in pieces.</summary>
+    /// <summary>
+    /// The size of the largest main block of an entry, in bytes. A larger entry stores the rest of its payload in
+    /// segments.
+    /// </summary>
     public int LargestSlot { get; }
 
-    /// <summary>How many classes there are; those below <see cref="QuarterPiece"/> hold entries.</summary>
+    /// <summary>
+    /// The total number of size classes. The classes below <see cref="QuarterPiece"/> hold the main blocks of entries.
+    /// </summary>
     public int Count => _slotBytes.Length;
 
     public int QuarterPiece { get; }
@@ -70,11 +80,11 @@ internal sealed class SizeClasses
 
     public int SlotsPerPage(int sizeClass) => PageBytes / _slotBytes[sizeClass];
 
-    /// <summary>The class of a group of the index.</summary>
+    /// <summary>Returns the size class for an index bucket group with the given number of buckets.</summary>
     public int OfGroup(int buckets) => FullPiece + buckets;
 
-    /// <summary>The class of the smallest slot that holds an entry of a length.</summary>
-    /// <param name="bytes">At most <see cref="LargestSlot"/>.</param>
+    /// <summary>Returns the smallest size class whose blocks can hold an entry of the given size.</summary>
+    /// <param name="bytes">The size of the entry in bytes, at most <see cref="LargestSlot"/>.</param>
     public int OfEntry(int bytes)
     {
         if (bytes <= FineLimit)

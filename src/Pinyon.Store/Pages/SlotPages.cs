@@ -2,26 +2,34 @@ using System.Numerics;
 
 namespace Pinyon.Store.Pages;
 
-/// <summary>Hands out slots of a shard's memory, from pages that are each cut for one size.</summary>
-/// <param name="source">Where the pages come from.</param>
-/// <param name="classes">The sizes.</param>
-/// <param name="limit">How many pages it may have at once.</param>
+/// <summary>
+/// A shard's slab allocator: allocates memory blocks from pages, each of which is divided into blocks of one size
+/// class.
+/// </summary>
+/// <param name="source">The region from which the allocator rents pages.</param>
+/// <param name="classes">The block sizes.</param>
+/// <param name="limit">The maximum number of pages that the allocator may hold at a time.</param>
 internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, int limit)
 {
-    // page  0        1          2          3
-    //      ┌────────┬──────────┬──────────┬──────────┬──
-    //      │ unused │ ▓▓░▓▓▓▓▓ │ ▓▓▓▓▓▓▓▓ │ ▓▓▓░     │   a page is cut from its beginning, as far as slots are needed;
-    //      └────────┴──────────┴──────────┴──────────┴──  slots that come back are chained through their first word
-    //        120 B      120 B      full       24 B
+    // Each page is filled from its start as blocks are needed. Freed blocks form a free list per page, linked through
+    // their first four bytes.
     //
-    // A class lists its pages with a free slot. A page that becomes empty leaves its class. Some empty pages stay warm
-    // (their memory is there); what is beyond gives its memory back to the system and is cold. The limit counts pages
-    // in use and warm ones, because these are what the process really occupies.
+    //   page  0        1          2          3
+    //        ┌────────┬──────────┬──────────┬──────────┬──
+    //        │ unused │ ▓▓░▓▓▓▓▓ │ ▓▓▓▓▓▓▓▓ │ ▓▓▓░     │
+    //        └────────┴──────────┴──────────┴──────────┴──
+    //                   120 B      full       24 B
     //
-    // Nothing here looks for victims: ShardRoom counts the pages that a write needs, and evicts before it takes them.
+    // Each size class has a list of its pages with a free block. A page that becomes empty leaves its size class. A
+    // limited number of empty pages stay warm, which means that they retain their physical memory. Other empty pages
+    // release their memory to the operating system. The page limit applies to used and warm pages together, because
+    // both occupy physical memory.
     //
-    // A page with few slots in use can be emptied into the others of its class. The shard does that when it needs a
-    // page and none is left, and also before, when more than 1/32 of all bytes in pages are free.
+    // The allocator never evicts. ShardRoom computes the pages that a write needs, and evicts entries before the write
+    // allocates.
+    //
+    // Compaction frees a sparsely used page by moving its blocks to other pages of the same size class. The shard
+    // compacts when it needs a page and none is left, or earlier if more than 1/32 of the bytes in used pages are free.
     private const int MinWarmPages = 16;
     private const int LooseShare = 32;
     private const int LooseBytes = 1 << 20;
@@ -35,24 +43,32 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
     private int _limit = limit;
     private long _freeBytes;
     private int _warm;
-    private int _emptied;   // the page that is being emptied: slots that it gives back are not handed out again
+    // The page that is being compacted, or 0. Blocks that are freed in this page are not allocated again.
+    private int _emptied;
 
-    /// <summary>Pages cut for a class.</summary>
+    /// <summary>The number of pages that are currently assigned to a size class.</summary>
     public int PagesInUse { get; private set; }
 
-    /// <summary>Empty pages whose memory is there.</summary>
+    /// <summary>The number of empty pages that retain their physical memory for quick reuse.</summary>
     public int WarmPages { get; private set; }
 
-    /// <summary>Pages that cannot be emptied, because a slot of theirs is kept in place.</summary>
+    /// <summary>The number of pages that cannot be compacted because they contain a pinned block.</summary>
     public int PagesInPlace { get; private set; }
 
-    /// <summary>How many empty pages can be had, warm or not.</summary>
+    /// <summary>
+    /// The number of additional pages that the allocator can use before it reaches its limit, including warm pages.
+    /// </summary>
     public int PagesLeft => _limit - PagesInUse;
 
     public SizeClasses Classes => classes;
 
-    /// <summary>Whether enough slots are free that a page should rather be emptied than a new one cut.</summary>
-    public bool IsLoose => _freeBytes > LooseBytes && _freeBytes > (long)PagesInUse * classes.PageBytes / LooseShare
+    /// <summary>
+    /// Whether the used pages contain so much free space that the shard should compact a page instead of using a new
+    /// one.
+    /// </summary>
+    public bool IsLoose =>
+        _freeBytes > LooseBytes
+        && _freeBytes > (long)PagesInUse * classes.PageBytes / LooseShare
         && SlackestClass() >= 0;
 
     public int FreeSlots(int sizeClass) => _classes[sizeClass].FreeSlots;
@@ -61,8 +77,11 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
 
     public int ClassOf(uint slot) => _pages[PageOf(slot)].SizeClass;
 
-    /// <summary>Takes pages out of circulation for something else that needs memory.</summary>
-    /// <returns>False if fewer are left; then nothing changed.</returns>
+    /// <summary>
+    /// Lowers the allocator's page limit by <paramref name="pages"/>, so that another data structure can use that part
+    /// of the memory budget.
+    /// </summary>
+    /// <returns>False if fewer pages are available. In that case the limit is unchanged.</returns>
     public bool TryWithhold(int pages)
     {
         if (pages > PagesLeft) return false;
@@ -71,10 +90,15 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         return true;
     }
 
-    /// <summary>Brings withheld pages back.</summary>
+    /// <summary>
+    /// Raises the allocator's page limit by <paramref name="pages"/>, undoing <see cref="TryWithhold"/>.
+    /// </summary>
     public void GiveBack(int pages) => _limit += pages;
 
-    /// <summary>Takes a slot. There must be one, or a page left to cut.</summary>
+    /// <summary>
+    /// Allocates a block of the given size class and returns its reference. The class must have a free block, or a page
+    /// must be available.
+    /// </summary>
     public uint Allocate(int sizeClass)
     {
         ref ClassState state = ref _classes[sizeClass];
@@ -91,7 +115,7 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         return slot;
     }
 
-    /// <summary>Gives a slot back; its first word is overwritten.</summary>
+    /// <summary>Frees a block. The block's first four bytes are overwritten with a free-list link.</summary>
     public void Free(uint slot)
     {
         int number = PageOf(slot);
@@ -104,7 +128,10 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         else if (!page.IsListed && number != _emptied) List(number);
     }
 
-    /// <summary>Begins (1) or ends (-1) to keep a slot where it is; its page is not emptied until then.</summary>
+    /// <summary>
+    /// Adjusts the pin count of the page that contains a block. Pass 1 to prevent the page from being compacted, and -1
+    /// to undo that.
+    /// </summary>
     public void KeepInPlace(uint slot, short change)
     {
         ref PageState page = ref _pages[PageOf(slot)];
@@ -114,11 +141,16 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
     }
 
     /// <summary>
-    /// Chooses a page to empty: the emptiest of some of a class that has a page's worth of free slots.
+    /// Starts compacting a page: selects the least used of up to 64 unpinned pages of a size class, and stops
+    /// allocating from that page.
     /// </summary>
-    /// <param name="sizeClass">The class.</param>
-    /// <param name="used">Receives the page's slots in use; at least a page's worth.</param>
-    /// <returns>How many there are; each must be moved and freed. 0 if each page has a slot that must stay.</returns>
+    /// <param name="sizeClass">The size class. It must have at least one page's worth of free blocks.</param>
+    /// <param name="used">
+    /// Receives the selected page's allocated blocks. Must have space for all blocks of a page.
+    /// </param>
+    /// <returns>
+    /// The number of blocks that the caller must move and free, or 0 if every examined page is pinned.
+    /// </returns>
     public int BeginEmptying(int sizeClass, Span<uint> used)
     {
         const int Sample = 64;
@@ -136,7 +168,10 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         return UsedSlots(best, used);
     }
 
-    /// <summary>Ends what <see cref="BeginEmptying"/> began; the page is free if all its slots were.</summary>
+    /// <summary>
+    /// Finishes the compaction that <see cref="BeginEmptying"/> started. If the page still has allocated blocks, it
+    /// becomes available for allocation again.
+    /// </summary>
     public void EndEmptying()
     {
         int number = _emptied;
@@ -144,7 +179,9 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         if (number != 0 && _pages[number].Used > 0) List(number);
     }
 
-    /// <summary>The slots of a page that are in use.</summary>
+    /// <summary>
+    /// Copies the references of a page's allocated blocks to <paramref name="used"/>, and returns their count.
+    /// </summary>
     public int UsedSlots(int number, Span<uint> used)
     {
         ref PageState page = ref _pages[number];
@@ -167,13 +204,19 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         return count;
     }
 
-    /// <summary>The pages cut for each class, by number. For tests and checks.</summary>
+    /// <summary>
+    /// Returns the numbers of the allocator's used pages, grouped by size class. Intended for tests and consistency
+    /// checks.
+    /// </summary>
     public ILookup<int, int> PagesByClass() =>
         Enumerable.Range(1, _pages.Length - 1)
             .Where(page => _pages[page].Owner == source.Owner && _pages[page].Used > 0)
             .ToLookup(page => (int)_pages[page].SizeClass);
 
-    /// <summary>Compares the counts with the pages; adds a sentence for each fault.</summary>
+    /// <summary>
+    /// Verifies the allocator's counters against the state of its pages, and adds a message to
+    /// <paramref name="faults"/> for each inconsistency.
+    /// </summary>
     public void Check(ICollection<string> faults)
     {
         int inUse = 0;
@@ -184,20 +227,20 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
             int[] numbers = [.. pages[sizeClass]];
             int free = numbers.Sum(number => perPage - _pages[number].Used);
             inUse += numbers.Length;
-            if (free != FreeSlots(sizeClass)) faults.Add($"class {sizeClass}: {free} slots are free");
-            if (numbers.Length != PagesOf(sizeClass)) faults.Add($"class {sizeClass}: {numbers.Length} pages");
+            if (free != FreeSlots(sizeClass)) faults.Add($"class {sizeClass}: wrong free block count");
+            if (numbers.Length != PagesOf(sizeClass)) faults.Add($"class {sizeClass}: wrong page count");
             int listed = 0;
             for (int page = _classes[sizeClass].First; page != 0; page = _pages[page].Next) listed++;
             if (listed != numbers.Count(number => _pages[number].Used < perPage))
             {
-                faults.Add($"class {sizeClass}: {listed} pages are listed");
+                faults.Add($"class {sizeClass}: the list of partially filled pages has the wrong length {listed}");
             }
         }
 
         int inPlace = pages.Sum(numbers => numbers.Count(number => _pages[number].InPlace > 0));
-        if (inPlace != PagesInPlace) faults.Add($"{inPlace} pages must stay, counted {PagesInPlace}");
-        if (inUse != PagesInUse) faults.Add($"{inUse} pages are in use, counted {PagesInUse}");
-        if (inUse + WarmPages > _limit) faults.Add($"{inUse} pages and {WarmPages} warm ones, more than {_limit}");
+        if (inPlace != PagesInPlace) faults.Add($"{inPlace} pages are pinned, but the count is {PagesInPlace}");
+        if (inUse != PagesInUse) faults.Add($"{inUse} pages are in use, but the count is {PagesInUse}");
+        if (inUse + WarmPages > _limit) faults.Add($"{inUse + WarmPages} used and warm pages exceed {_limit}");
     }
 
     private int PageOf(uint slot) => (int)((nuint)slot >> (_pageShift - PageRegion.UnitBits));
@@ -208,8 +251,8 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
     private ref uint FirstWord(uint slot) => ref *(uint*)(_origin + ((nuint)slot << PageRegion.UnitBits));
 
     /// <summary>
-    /// The class of entries or pieces with the most free slots in relation to a page: one of its pages can be emptied
-    /// into the others. −1 if none has a page's worth.
+    /// Returns the size class that is the best candidate for compaction: the entry or segment class with the most
+    /// pages' worth of free blocks. Returns −1 if no class has at least one page's worth.
     /// </summary>
     public int SlackestClass()
     {
@@ -233,7 +276,8 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
         ref ClassState state = ref _classes[sizeClass];
         state.FreeSlots += change;
         _freeBytes += (long)change * classes.SlotBytes(sizeClass);
-        if (sizeClass > classes.QuarterPiece) return;   // a group of the index stays where it is
+        // Only entries and quarter-page segments are tracked for compaction. The index compacts its own bucket groups.
+        if (sizeClass > classes.QuarterPiece) return;
 
         ulong bit = 1UL << sizeClass;
         if (state.FreeSlots >= classes.SlotsPerPage(sizeClass)) _slack[sizeClass / 64] |= bit;
@@ -242,7 +286,7 @@ internal sealed unsafe class SlotPages(PageSource source, SizeClasses classes, i
 
     private int AddPage(int sizeClass)
     {
-        if (PagesLeft <= 0) throw new InvalidOperationException("A page was taken that had not been made free before.");
+        if (PagesLeft <= 0) throw new InvalidOperationException("The allocator has no free page left.");
         int number = WarmPages > 0 ? PopWarm() : source.Region.Take();
         _pages[number] = new PageState { Owner = source.Owner, SizeClass = (short)sizeClass };
         PagesInUse++;

@@ -1,9 +1,13 @@
 namespace Pinyon.Store.Removals;
 
-/// <summary>The versions at or below which nothing is merged any more, one for each part of the key space.</summary>
+/// <summary>
+/// A store's tombstone watermarks, one for each partition of the key space. A write under
+/// <see cref="Condition.IfNewer"/> to an absent key is rejected if its version is at or below the key's watermark.
+/// </summary>
 internal sealed class Floors
 {
-    // Shards share them: the keys of one part lie in all shards. A floor only rises.
+    // All shards share the watermarks, because the keys of one partition are spread over all shards. A watermark only
+    // increases.
     private readonly Func<ReadOnlySpan<byte>, int>? _numberOf;
     private readonly ulong[] _versions;
 

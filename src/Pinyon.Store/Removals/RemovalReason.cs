@@ -1,6 +1,9 @@
 namespace Pinyon.Store.Removals;
 
-/// <summary>Why an entry left as a whole; a replaced one mostly stays and loses its value only.</summary>
+/// <summary>
+/// The reason why an entry was removed from its shard, which selects the statistics counter to increment. An overwrite
+/// usually updates the entry without removing it, so <see cref="Replaced"/> is rare.
+/// </summary>
 internal enum RemovalReason : byte
 {
     Evicted,

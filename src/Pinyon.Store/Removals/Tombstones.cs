@@ -5,28 +5,39 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.Store.Removals;
 
-/// <summary>What removals have left behind in one shard, in the order in which they came.</summary>
-/// <param name="entries">The shard's entries, of which a tombstone is one without a value.</param>
-/// <param name="floors">What remembers those that go before their time.</param>
-/// <param name="limit">How many bytes they may take together.</param>
+/// <summary>A shard's tombstones (records of removed keys) in FIFO order, with a limit on their total size.</summary>
+/// <param name="entries">
+/// The accessor for the shard's entries. A tombstone is stored as an entry without a value.
+/// </param>
+/// <param name="floors">The watermarks to raise when a tombstone is dropped before it expires.</param>
+/// <param name="limit">The maximum total size of the tombstones, in bytes.</param>
 internal sealed unsafe class Tombstones(EntryMemory entries, Floors floors, long limit)
 {
-    // A value that was removed must not come back from a member that has not heard of it. So its key stays for a while,
-    // with the version of the removal: no reader sees it, no policy knows it (its links belong to the queue here), and
-    // the wheel ends it. One that has to go before that raises the floor of its part of the key space to its version.
-    // The floor forgets which key it was, so it refuses more than the tombstone would have, and never less.
+    // A member that missed a removal must not resurrect the value. The key is therefore retained for a while as a
+    // tombstone with the removal's version. Readers do not see a tombstone, the eviction policy does not track it (this
+    // queue uses its links instead), and the timer wheel expires it. If a tombstone must be dropped early, the
+    // watermark of its key's partition is raised to the tombstone's version. A watermark covers many keys, so it may
+    // reject more writes than the tombstone would have, but never fewer.
     private readonly LinkedQueue _queue =
         new(new PolicyEntries(entries.Origin, new Charge(entries, countsEntries: false)), "tombstones");
 
     public int Count => _queue.Count;
 
-    /// <summary>The next to go if one must; 0 = none.</summary>
+    /// <summary>
+    /// The oldest tombstone, which is dropped first when space is needed, or 0 if there are no tombstones.
+    /// </summary>
     public uint Oldest => _queue.Back;
 
-    /// <summary>Whether a tombstone of this charge may come at all.</summary>
+    /// <summary>
+    /// Returns whether a tombstone of <paramref name="charge"/> bytes would fit within the size limit if the queue were
+    /// empty.
+    /// </summary>
     public bool CanHold(long charge) => charge <= limit;
 
-    /// <summary>Whether a tombstone of this charge may come beside those that are there.</summary>
+    /// <summary>
+    /// Returns whether a tombstone of <paramref name="charge"/> bytes fits within the size limit without dropping other
+    /// tombstones.
+    /// </summary>
     public bool HasRoom(long charge) => _queue.Charged + charge <= limit;
 
     public void Add(uint entry) => _queue.PushFront(entry);
@@ -35,7 +46,10 @@ internal sealed unsafe class Tombstones(EntryMemory entries, Floors floors, long
 
     public void Moved(uint to) => _queue.Moved(to);
 
-    /// <summary>Lets the floor remember a tombstone.</summary>
+    /// <summary>
+    /// Raises the watermark of a tombstone's key to the tombstone's version, so that older writes are still rejected
+    /// after the tombstone is dropped.
+    /// </summary>
     public void RaiseFloor(uint entry)
     {
         EntryShape shape = entries.Shape(entry);
@@ -52,14 +66,17 @@ internal sealed unsafe class Tombstones(EntryMemory entries, Floors floors, long
         if (copy is not null) ArrayPool<byte>.Shared.Return(copy);
     }
 
-    /// <summary>Adds a sentence for each fault. For tests.</summary>
-    /// <returns>The tombstones.</returns>
+    /// <summary>
+    /// Verifies the tombstone queue, and adds a message to <paramref name="faults"/> for each inconsistency. Intended
+    /// for tests.
+    /// </summary>
+    /// <returns>All tombstones in the queue.</returns>
     public IReadOnlyCollection<uint> Check(ICollection<string> faults)
     {
         HashSet<uint> seen = [];
         _queue.Check(seen, faults);
-        if (_queue.Charged > limit) faults.Add($"tombstones take {_queue.Charged} bytes, more than {limit}");
-        if (!seen.All(entries.IsTombstone)) faults.Add("an entry that is no tombstone stands among them");
+        if (_queue.Charged > limit) faults.Add($"tombstones use {_queue.Charged} bytes, more than {limit}");
+        if (!seen.All(entries.IsTombstone)) faults.Add("the tombstone queue contains a live entry");
         return seen;
     }
 }

@@ -1,10 +1,16 @@
 namespace Pinyon.Store.Shards;
 
-/// <summary>Whether the entry in place lets an operation happen.</summary>
+/// <summary>
+/// Evaluates the <see cref="Condition"/> of a write, removal or expiration change against the version of the key's
+/// current entry.
+/// </summary>
 internal static class ConditionRule
 {
-    /// <param name="options">The condition, and what it compares with.</param>
-    /// <param name="version">The version of the entry in place, not expired; null = none.</param>
+    /// <summary>Returns whether the key's current entry meets the operation's condition.</summary>
+    /// <param name="options">The condition and the versions that it compares.</param>
+    /// <param name="version">
+    /// The version of the key's current, unexpired entry, or null if the key has no entry.
+    /// </param>
     public static bool Allows(scoped in WriteOptions options, ulong? version) => options.When switch
     {
         Condition.Always => true,
@@ -14,7 +20,10 @@ internal static class ConditionRule
         _ => version is null || options.Version > version,
     };
 
-    /// <summary>Under <see cref="Condition.IfNewer"/>, equal versions: the operation decides which wins.</summary>
+    /// <summary>
+    /// Returns whether the condition is <see cref="Condition.IfNewer"/> and the new version equals the current version.
+    /// The caller must then break the tie.
+    /// </summary>
     public static bool IsTie(scoped in WriteOptions options, ulong? version) =>
         options.When == Condition.IfNewer && options.Version == version;
 }

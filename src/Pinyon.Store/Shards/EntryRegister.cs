@@ -10,14 +10,16 @@ using Pinyon.Store.Removals;
 namespace Pinyon.Store.Shards;
 
 /// <summary>
-/// The structures that the entries of one shard stand in, kept in step with each other. Everything here needs the lock.
+/// Owns the data structures that track a shard's entries (index, eviction policy, timer wheel and tombstone queue) and
+/// keeps them consistent with each other. Callers must hold the shard's lock.
 /// </summary>
 internal sealed unsafe class EntryRegister : IDisposable
 {
-    // An entry stands in the index (by key), in the policy's lists (by merit) and, if its time ends, in the wheel (by
-    // when). A tombstone stands in a queue of its own instead of the policy's lists. All of them enter in Add, change
-    // their slot in Replace and Move, and leave in Drop and Evict, nowhere else; these keep the account too. What
-    // readers without a lock can see changes between BeginChange and EndChange.
+    // Every entry is in the index, in the eviction policy's queues and, if it expires, in the timer wheel. A tombstone
+    // is in the tombstone queue instead of the policy's queues. Entries are inserted only by Add and AddTombstone,
+    // change blocks only in Replace and Move, and are deleted only by Remove and TryEvict. These methods also update
+    // the counters. Every change that lock-free readers can observe happens between the sequence lock's BeginWrite and
+    // EndWrite.
     private readonly ShardSequence _sequence;
     private readonly Charge _charge;
     private readonly long _policyBytes;
@@ -64,32 +66,45 @@ internal sealed unsafe class EntryRegister : IDisposable
 
     public Floors Floors { get; }
 
-    /// <summary>Drafts and pins.</summary>
+    /// <summary>Tracks the shard's uncommitted entries and pinned values.</summary>
     public HeldEntries Held { get; }
 
     public HotKeySketch HotKeys { get; } = new();
 
     public ref ShardCounters Counters => ref _counters;
 
-    /// <summary>Whether the policy counts entries instead of bytes.</summary>
+    /// <summary>Whether the eviction policy's capacity is a number of entries instead of bytes.</summary>
     public bool CountsEntries { get; }
 
-    /// <summary>What is taken without any entry.</summary>
+    /// <summary>
+    /// The memory that the shard uses when it has no entries, in bytes: its fixed overhead and the eviction policy's
+    /// initial tables.
+    /// </summary>
     public long EmptyBytes { get; }
 
-    /// <summary>All pages that there may be, in bytes.</summary>
+    /// <summary>The total size of all pages that the shard may use, in bytes.</summary>
     public long CapacityBytes { get; }
 
-    /// <summary>What all entries take, and what is held outside the index.</summary>
+    /// <summary>
+    /// The memory that is charged for the shard's entries, in bytes. Includes uncommitted entries, and removed entries
+    /// that are still pinned.
+    /// </summary>
     public long Bytes => _counters.Bytes - EmptyBytes + Held.Bytes;
 
-    /// <summary>What the policy's tables take more than when it was made.</summary>
+    /// <summary>
+    /// The number of bytes by which the eviction policy's tables have grown since the policy was created.
+    /// </summary>
     public long PolicyGrowth => Policy.OverheadBytes - _policyBytes;
 
-    /// <summary>Whether nothing may be done any more.</summary>
+    /// <summary>
+    /// Whether the shard was closed because the store is being disposed. A closed shard rejects further operations.
+    /// </summary>
     public bool IsClosed { get; private set; }
 
-    /// <summary>Ends everything: what a reader without the lock sees from now on never passes as true.</summary>
+    /// <summary>
+    /// Marks the shard as closed. The sequence lock is left in the writing state permanently, so every later lock-free
+    /// read fails validation.
+    /// </summary>
     public void Close()
     {
         if (!IsClosed) _sequence.BeginChange();
@@ -98,8 +113,8 @@ internal sealed unsafe class EntryRegister : IDisposable
 
     public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(IsClosed, this);
 
-    /// <summary>What stands in the place of a key: an entry or a tombstone. Drops an expired one.</summary>
-    /// <returns>0 if there is nothing.</returns>
+    /// <summary>Returns the entry or tombstone for a key. If that record has expired, removes it instead.</summary>
+    /// <returns>The record's reference, or 0 if the key has no unexpired entry or tombstone.</returns>
     public uint Find(scoped EntryKey key, long now)
     {
         ThrowIfClosed();
@@ -109,21 +124,24 @@ internal sealed unsafe class EntryRegister : IDisposable
         return 0;
     }
 
-    /// <summary>The entry of a key; 0 if there is none, or only a tombstone.</summary>
+    /// <summary>Returns the unexpired entry for a key, or 0 if the key has no entry or only a tombstone.</summary>
     public uint FindAlive(scoped EntryKey key, long now)
     {
         uint entry = Find(key, now);
         return entry != 0 && Memory.IsTombstone(entry) ? 0 : entry;
     }
 
-    /// <summary>What an entry of this plan would add to the accounts.</summary>
+    /// <summary>Returns the memory usage and eviction policy charge of a new entry with the given block plan.</summary>
     public Weight WeightOf(in SlotPlan plan)
     {
         long bytes = Charge.Of(in plan, Memory.Classes);
         return new(bytes, CountsEntries ? 1 : bytes);
     }
 
-    /// <summary>What the entry of a key takes now; nothing if there is none.</summary>
+    /// <summary>
+    /// Returns the memory usage and eviction policy charge of the key's current entry or tombstone, or zero if the key
+    /// has neither.
+    /// </summary>
     public Weight WeightOf(scoped EntryKey key)
     {
         uint entry = Index.Find(key.Bytes, key.Hash);
@@ -132,7 +150,10 @@ internal sealed unsafe class EntryRegister : IDisposable
         return Memory.IsTombstone(entry) ? WeightOf(in plan) with { Charged = 0 } : WeightOf(in plan);
     }
 
-    /// <summary>An entry that is written whole becomes visible, in the place of nothing.</summary>
+    /// <summary>
+    /// Adds a fully written entry to the index, the timer wheel and the eviction policy, which makes it visible to
+    /// readers. The key must not be in the index already.
+    /// </summary>
     public void Add(uint entry, ulong hash, long now)
     {
         Enter(entry, hash);
@@ -146,7 +167,10 @@ internal sealed unsafe class EntryRegister : IDisposable
         Tombstones.Add(entry);
     }
 
-    /// <summary>An entry that is written whole becomes visible, in the place of another that goes.</summary>
+    /// <summary>
+    /// Replaces <paramref name="entry"/> with the fully written entry <paramref name="other"/> for the same key, and
+    /// frees the old entry. The new entry inherits the old entry's position in the eviction policy.
+    /// </summary>
     public void Replace(uint entry, uint other, ulong hash, long now)
     {
         int charge = ((IEntryFacts)_charge).Charge(entry);
@@ -163,7 +187,10 @@ internal sealed unsafe class EntryRegister : IDisposable
         else Policy.Hit(other, hash, now);
     }
 
-    /// <summary>Takes an entry or a tombstone out for a reason other than eviction.</summary>
+    /// <summary>
+    /// Removes an entry or tombstone from all of the shard's data structures and frees it. For an entry, increments the
+    /// counter for <paramref name="reason"/>.
+    /// </summary>
     public void Drop(uint entry, ulong hash, RemovalReason reason)
     {
         bool isTombstone = Memory.IsTombstone(entry);
@@ -173,8 +200,11 @@ internal sealed unsafe class EntryRegister : IDisposable
         if (!isTombstone) Count(reason);
     }
 
-    /// <summary>Takes out what the policy says.</summary>
-    /// <returns>False if it has nothing to say.</returns>
+    /// <summary>
+    /// Evicts the entry that the eviction policy selects. The entry is counted as expired instead of evicted if it had
+    /// already expired.
+    /// </summary>
+    /// <returns>False if there is no entry to evict.</returns>
     public bool TryEvict(long now)
     {
         _charge.BeginEviction();
@@ -186,8 +216,11 @@ internal sealed unsafe class EntryRegister : IDisposable
         return true;
     }
 
-    /// <summary>Takes the oldest tombstone out before its time, and lets its floor remember it.</summary>
-    /// <returns>False if there is none.</returns>
+    /// <summary>
+    /// Drops the oldest tombstone before it expires, and raises its key's tombstone watermark to the tombstone's
+    /// version.
+    /// </summary>
+    /// <returns>False if there are no tombstones.</returns>
     public bool TryDropTombstone()
     {
         uint oldest = Tombstones.Oldest;
@@ -198,7 +231,10 @@ internal sealed unsafe class EntryRegister : IDisposable
         return true;
     }
 
-    /// <summary>Moves an entry to another slot of its class.</summary>
+    /// <summary>
+    /// Moves an entry to another block of the same size class during compaction, and updates all references to the
+    /// entry.
+    /// </summary>
     public void Move(uint from)
     {
         uint to = Slots.CopyEntry(from);
@@ -219,13 +255,16 @@ internal sealed unsafe class EntryRegister : IDisposable
         if (Memory.Shape(entry).Has(EntryLayout.Times)) Wheel.Disarm(entry);
     }
 
-    /// <summary>Begins an entry's time to idle again.</summary>
+    /// <summary>
+    /// Restarts an entry's time to idle at <paramref name="now"/>. Does nothing if the entry has no time to idle.
+    /// </summary>
     public void Touch(uint entry, long now)
     {
         EntryInfo info = Memory.Info(entry, Memory.Shape(entry));
         if (info.Idle == 0) return;
 
-        // Only ever later, so that the wheel need not change; a caller whose clock was read earlier changes nothing.
+        // Only extend the expiration time, so the timer wheel needs no update. A caller with an older clock reading has
+        // no effect.
         long endsAt = Expiry.Of(info.ExpiresAt, info.Idle, now);
         if (endsAt <= Memory.EndsAt(entry)) return;
         _sequence.BeginChange();
@@ -233,8 +272,11 @@ internal sealed unsafe class EntryRegister : IDisposable
         _sequence.EndChange();
     }
 
-    /// <summary>Drops what the wheel says is due.</summary>
-    /// <returns>The steps taken, at most <paramref name="maxWork"/>.</returns>
+    /// <summary>
+    /// Advances the timer wheel to <paramref name="now"/> and removes expired entries. Also decays the hot key
+    /// counters.
+    /// </summary>
+    /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
     public int Reclaim(long now, int maxWork)
     {
         ThrowIfClosed();
@@ -244,20 +286,27 @@ internal sealed unsafe class EntryRegister : IDisposable
         {
             if (fired == 0) continue;
             if (Memory.EndsAt(fired) <= now) Drop(fired, Memory.HashOf(fired), RemovalReason.Expired);
-            else Wheel.Arm(fired);   // touched since: its idle time ends later than it was armed for
+            // An access extended the entry's time to idle after it was scheduled, so schedule it again.
+            else Wheel.Arm(fired);
         }
 
         return work;
     }
 
-    /// <summary>Gives all memory back. The addresses stay: a reader without the lock may still be looking.</summary>
+    /// <summary>
+    /// Releases the physical memory of the shard's page region and index directory. The addresses stay mapped, because
+    /// lock-free readers may still access them.
+    /// </summary>
     public void Dispose()
     {
         Memory.Memory.Empty();
         Index.DirectoryMemory.Empty();
     }
 
-    /// <summary>Walks over everything, and adds a sentence for each fault. For tests.</summary>
+    /// <summary>
+    /// Verifies that all of the shard's data structures agree, and adds a message to <paramref name="faults"/> for each
+    /// inconsistency. Intended for tests.
+    /// </summary>
     public void Check(ICollection<string> faults) => new ShardCheck(this, faults).Run(_charge);
 
     private void Enter(uint entry, ulong hash)

@@ -3,38 +3,55 @@ using Pinyon.Store.Entries;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Entries of one shard whose bytes stay where they are: drafts, and values that are read in pieces.</summary>
-/// <param name="slots">Their slots.</param>
-/// <param name="charge">What they count.</param>
-/// <param name="shared">How much of it the whole store may have.</param>
-/// <param name="limit">How much several of them may take in this shard, so that others still find room.</param>
+/// <summary>
+/// Tracks the entries of one shard whose memory callers access directly, and that therefore must not be moved or freed:
+/// uncommitted entries and pinned values.
+/// </summary>
+/// <param name="slots">Pins and frees the entries' memory blocks.</param>
+/// <param name="charge">Computes the size of an entry.</param>
+/// <param name="shared">The store-wide quotas for uncommitted entries and pinned values.</param>
+/// <param name="limit">
+/// The maximum total size of held entries in this shard, in bytes, which leaves space for other writes. A single held
+/// entry may exceed it.
+/// </param>
 internal sealed class HeldEntries(EntrySlots slots, Charge charge, SharedParts shared, long limit)
 {
-    // A draft is written but not in the index yet. A pinned entry is in the index, until something makes it leave; then
-    // it is gone for all others, and its slots are free only when its last reader has released it:
+    // An uncommitted entry has memory but is not in the index yet. A pinned entry is in the index until it is evicted,
+    // removed or replaced. From then on it is detached: new readers cannot find it, but its blocks are freed only when
+    // the last pin is released.
     //
-    //     draft ── published ──► entry ── pinned, 1, 2, … ── released ──► entry
-    //       └── dropped ──► free              └── evicted, removed, replaced ──► gone ── released ──► free
+    //     uncommitted ── commit ──► entry ── pin (1, 2, …) ──► pinned ── last unpin ──► entry
+    //       └── discard ──► free                                 └── removal ──► detached ── last unpin ──► free
     //
-    // Any pinned value may be gone the next moment, so all of them count against the allowance, once each.
+    // Any pinned entry can become detached at any time, so every pinned entry counts against the quota, once,
+    // regardless of its number of pins.
     private readonly HashSet<uint> _drafts = [];
     private readonly Dictionary<uint, int> _pins = [];
     private readonly HashSet<uint> _gone = [];
 
-    /// <summary>What drafts and gone entries take: in no list, and yet part of the budget.</summary>
+    /// <summary>
+    /// The size of the uncommitted entries and of removed entries that are still pinned, in bytes. These entries are
+    /// not in the index, but count toward the budget.
+    /// </summary>
     public long Bytes { get; private set; }
 
-    /// <summary>What drafts and all pinned entries take.</summary>
+    /// <summary>The total size of all uncommitted and pinned entries, in bytes.</summary>
     public long BytesInPlace { get; private set; }
 
     public bool IsEmpty => _drafts.Count == 0 && _pins.Count == 0;
 
-    /// <summary>Drafts and gone entries. For checks.</summary>
+    /// <summary>
+    /// The entries that have memory but are not in the index: uncommitted entries, and removed entries that are still
+    /// pinned. Intended for consistency checks.
+    /// </summary>
     public IEnumerable<uint> OutsideTheIndex => _drafts.Concat(_gone);
 
     public bool IsPinned(uint entry) => _pins.Count > 0 && _pins.ContainsKey(entry);
 
-    /// <summary>Asks for the bytes of a draft that is about to be made.</summary>
+    /// <summary>
+    /// Acquires quota for a new uncommitted entry of <paramref name="bytes"/> bytes. Returns false if the shard's or
+    /// the store's limit would be exceeded.
+    /// </summary>
     public bool TryTakeForDraft(long bytes) => TryTake(shared.Drafts, bytes);
 
     public void GiveBackOfDraft(long bytes) => GiveBack(shared.Drafts, bytes);
@@ -46,7 +63,9 @@ internal sealed class HeldEntries(EntrySlots slots, Charge charge, SharedParts s
         slots.KeepInPlace(entry, 1);
     }
 
-    /// <summary>Ends a draft; its slots stay taken.</summary>
+    /// <summary>
+    /// Stops tracking an uncommitted entry and releases its quota. The entry's blocks stay allocated.
+    /// </summary>
     public void RemoveDraft(uint entry)
     {
         _drafts.Remove(entry);
@@ -56,8 +75,10 @@ internal sealed class HeldEntries(EntrySlots slots, Charge charge, SharedParts s
         slots.KeepInPlace(entry, -1);
     }
 
-    /// <summary>Keeps an entry of the index in place, once more.</summary>
-    /// <returns>False if too much is pinned already.</returns>
+    /// <summary>
+    /// Adds a pin to an entry in the index, which prevents the entry's memory from being moved or freed.
+    /// </summary>
+    /// <returns>False if pinning the entry would exceed the limit for pinned memory.</returns>
     public bool TryPin(uint entry)
     {
         if (_pins.TryGetValue(entry, out int readers))
@@ -90,7 +111,10 @@ internal sealed class HeldEntries(EntrySlots slots, Charge charge, SharedParts s
         slots.Free(entry);
     }
 
-    /// <summary>Frees an entry that has left all structures, now or when its last reader has released it.</summary>
+    /// <summary>
+    /// Frees the blocks of an entry that was removed from the index. If the entry is pinned, defers freeing until the
+    /// last pin is released.
+    /// </summary>
     public void Free(uint entry)
     {
         if (!IsPinned(entry))
@@ -105,8 +129,8 @@ internal sealed class HeldEntries(EntrySlots slots, Charge charge, SharedParts s
 
     private bool TryTake(Allowance allowance, long bytes)
     {
-        bool isAlone = BytesInPlace == 0;
-        if ((BytesInPlace + bytes > limit && !isAlone) || !allowance.TryTake(bytes)) return false;
+        bool fitsInShard = BytesInPlace == 0 || BytesInPlace + bytes <= limit;
+        if (!fitsInShard || !allowance.TryTake(bytes)) return false;
         BytesInPlace += bytes;
         return true;
     }

@@ -5,12 +5,15 @@ using Pinyon.Store.Observation;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Receives values into a shard piece by piece, and lends them in pieces.</summary>
+/// <summary>
+/// Implements a shard's operations on large values, which avoid copying a whole value: incremental writes through
+/// <see cref="EntryDraft"/>, pinning, and range reads.
+/// </summary>
 /// <param name="owner">The shard's lock.</param>
-/// <param name="hits">Where it leaves what was read.</param>
-/// <param name="register">The shard's register.</param>
-/// <param name="writer">Writes them.</param>
-/// <param name="maxValueBytes">The greatest value to accept.</param>
+/// <param name="hits">The buffer that records reads for the eviction policy.</param>
+/// <param name="register">The shard's entries and the data structures that track them.</param>
+/// <param name="writer">Allocates and commits uncommitted entries.</param>
+/// <param name="maxValueBytes">The maximum length of a value, in bytes.</param>
 internal sealed class LargeValues(
     Lock owner, HitRing hits, EntryRegister register, ShardWriter writer, int maxValueBytes)
     : IValueOwner
@@ -41,13 +44,13 @@ internal sealed class LargeValues(
         EntryKey key = draft.HashedKey;
         lock (owner)
         {
-            // 1. The condition decides; a draft that may not be written stays a draft.
+            // 1. Check the write's condition. If it fails, the entry stays uncommitted and the caller still owns it.
             uint place = register.Find(key, now);
             uint entry = _places.AliveOf(place);
             bool winsTie = _places.IsTie(in options, entry) && IsGreater(draft.Entry, entry);
             if (_places.Refusal(in options, key, place, winsTie) is { } refusal) return refusal;
 
-            // 2. Its time may be over already: then nothing comes.
+            // 2. If the new entry has already expired, discard it and remove the key's current entry.
             long endsAt = Expiry.Of(options.ExpiresAt, options.Idle, now);
             if (endsAt <= now)
             {
@@ -56,7 +59,8 @@ internal sealed class LargeValues(
                 return writer.Forget(entry, key, in options);
             }
 
-            // 3. It takes the place of what was there, and from here on its memory is not written to.
+            // 3. Commit the entry, replacing the key's current entry. On success, invalidate the caller's buffers so
+            //    that the value can no longer be modified.
             StoreOutcome outcome = writer.PublishDraft(draft.Entry, place != 0, key, in options, endsAt, now);
             if (outcome != StoreOutcome.NoRoom) draft.Close();
             return writer.Count(outcome, key, in options);
@@ -72,7 +76,10 @@ internal sealed class LargeValues(
         }
     }
 
-    /// <summary>Lends a value; counts as a hit if it does, as a miss if there is none.</summary>
+    /// <summary>
+    /// Pins a key's value for zero-copy reading, and records a cache hit or miss. Returns false if the key has no
+    /// entry, or if the limit for pinned memory is reached, in which case nothing is recorded.
+    /// </summary>
     public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
     {
         pin = null;

@@ -1,21 +1,33 @@
 namespace Pinyon.Store.Shards;
 
-/// <summary>Whether what stands in the place of a key, and the floor below it, let a write happen.</summary>
+/// <summary>
+/// Checks a write's <see cref="Condition"/> against the key's current entry, its tombstone and its tombstone watermark.
+/// </summary>
 internal sealed class PlaceRules(EntryRegister register)
 {
-    /// <summary>The entry in a place; 0 if it is empty or has a tombstone.</summary>
+    /// <summary>
+    /// Returns <paramref name="place"/> if it refers to a live entry, or 0 if it is 0 or refers to a tombstone.
+    /// </summary>
     public uint AliveOf(uint place) => place != 0 && register.Memory.IsTombstone(place) ? 0 : place;
 
     public ulong? VersionOf(uint entry) => entry == 0 ? null : register.Memory.Version(entry);
 
-    /// <summary>Whether version decides nothing, so that the operation itself does.</summary>
+    /// <summary>
+    /// Returns whether the condition is <see cref="Condition.IfNewer"/> and the write has the same version as
+    /// <paramref name="entry"/>. The caller must then break the tie by comparing the values.
+    /// </summary>
     public bool IsTie(scoped in WriteOptions options, uint entry) => ConditionRule.IsTie(in options, VersionOf(entry));
 
-    /// <summary>Why a write may not happen; null if it may.</summary>
-    /// <param name="options">The condition, and what it compares with.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="place">What stands in its place: an entry, a tombstone, or 0.</param>
-    /// <param name="winsTie">Whether the write wins against the entry's value, if their versions are equal.</param>
+    /// <summary>
+    /// Returns a <see cref="WriteStatus.ConditionFailed"/> result if the write must be rejected, or null if the write
+    /// may proceed.
+    /// </summary>
+    /// <param name="options">The write's condition and the versions that it compares.</param>
+    /// <param name="key">The key that is being written.</param>
+    /// <param name="place">The key's current entry or tombstone, or 0 if it has neither.</param>
+    /// <param name="winsTie">
+    /// True if the versions are equal and the new value wins the tie against the current value.
+    /// </param>
     public WriteResult? Refusal(scoped in WriteOptions options, scoped EntryKey key, uint place, bool winsTie)
     {
         if (options.When == Condition.IfNewer)
@@ -32,10 +44,15 @@ internal sealed class PlaceRules(EntryRegister register)
         return holds ? null : new WriteResult(WriteStatus.ConditionFailed, version ?? 0);
     }
 
-    /// <summary>The version that a write must be above: that of a tombstone, or of the floor; 0 = none.</summary>
+    /// <summary>
+    /// Returns the version that a write under <see cref="Condition.IfNewer"/> must exceed because the key may have been
+    /// removed: the higher of the key's tombstone and watermark, or 0 if neither applies. A watermark below
+    /// <paramref name="knownUntil"/> is ignored.
+    /// </summary>
     private ulong BarOf(scoped EntryKey key, uint place, ulong knownUntil)
     {
-        if (AliveOf(place) != 0) return 0;   // no removal came after this entry
+        // A live entry is newer than any removal of its key, so the watermark does not apply.
+        if (AliveOf(place) != 0) return 0;
         ulong floor = register.Floors.Of(key.Bytes);
         return Math.Max(floor < knownUntil ? 0 : floor, VersionOf(place) ?? 0);
     }

@@ -3,13 +3,16 @@ using Pinyon.Store.Index;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>The entries of one interval of hash space on their way from the lock to the sink of a scan.</summary>
+/// <summary>
+/// Buffers the keys and metadata of one bucket group during a scan, so that the scan's sink can be called after the
+/// shard's lock is released.
+/// </summary>
 internal sealed class ScanPass : IScanSource
 {
-    // The entries of an interval, at most some ninety, are filtered under the lock where they lie. Keys and infos of
-    // those that are wanted are copied into buffers that live as long as the pass, which the store keeps for the next
-    // scan; so what is filtered out costs a call of the filter, and nothing is allocated once the buffers are large
-    // enough. A value is copied when the sink asks for it, under the lock again.
+    // The entries of one bucket group (at most about 90) are filtered in place under the shard's lock. The keys and
+    // metadata of matching entries are copied into reusable buffers, which the store retains for the next scan. A
+    // rejected entry therefore costs only one filter call, and nothing is allocated once the buffers are large enough.
+    // A value is copied only when the sink requests it, which takes the lock again.
     private const int FirstBytes = 4 << 10;
     private const int MostBytes = 64 << 10;
 
@@ -19,10 +22,10 @@ internal sealed class ScanPass : IScanSource
     private int _keyBytes;
     private Shard? _shard;
 
-    /// <summary>How many entries are wanted.</summary>
+    /// <summary>The number of buffered entries, all of which matched the scan's filter.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Begins with an interval of a shard.</summary>
+    /// <summary>Clears the buffer before a bucket group of <paramref name="shard"/> is scanned.</summary>
     public void Begin(Shard shard)
     {
         _shard = shard;
@@ -30,14 +33,20 @@ internal sealed class ScanPass : IScanSource
         Count = 0;
     }
 
-    /// <summary>Ends the pass, and forgets a buffer of keys that became larger than most scans need.</summary>
+    /// <summary>
+    /// Finishes a scan call: releases the reference to the shard, and shrinks the key buffer if it has grown unusually
+    /// large.
+    /// </summary>
     public void End()
     {
         _shard = null;
         if (_keys.Length > MostBytes) _keys = new byte[FirstBytes];
     }
 
-    /// <summary>Asks the filter, and copies the entry if it is wanted. Under the lock.</summary>
+    /// <summary>
+    /// Applies the scan's filter to an entry and, if the entry matches, buffers its key and metadata. The caller must
+    /// hold the shard's lock.
+    /// </summary>
     public void Offer<TFilter>(EntryMemory memory, uint entry, ref TFilter filter)
         where TFilter : IEntryFilter, allows ref struct
     {
@@ -45,7 +54,7 @@ internal sealed class ScanPass : IScanSource
         EntryInfo info = memory.Info(entry, shape);
         var payload = new PayloadReader(memory, entry, in shape);
         ReadOnlySpan<byte> key = payload.Next(shape.KeyLength);
-        bool isInParts = key.Length < shape.KeyLength;   // a long key that goes on in a piece
+        bool isInParts = key.Length < shape.KeyLength; // True if the key is so long that it continues in a segment.
         if (isInParts) key = CopyKey(memory, entry, in shape);
         uint readers = filter.Readers(key, in info);
         if (readers == 0) return;
@@ -55,7 +64,7 @@ internal sealed class ScanPass : IScanSource
         _keyBytes += shape.KeyLength;
     }
 
-    /// <summary>Hands what is wanted to the sink. Outside the lock.</summary>
+    /// <summary>Passes each buffered entry to the scan's sink. The caller must not hold the shard's lock.</summary>
     public void Visit<TSink>(long now, ref TSink sink)
         where TSink : IScanSink, allows ref struct
     {

@@ -10,19 +10,22 @@ using Pinyon.Store.Removals;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>A part of the store that stands alone: its own share of the budget, its own lock.</summary>
+/// <summary>
+/// An independent partition of an <see cref="EntryStore"/>, with its own share of the memory budget, its own index and
+/// eviction policy, and its own lock.
+/// </summary>
 internal sealed class Shard : IDisposable
 {
-    //  readers, no lock                                  writers, one at a time
-    //      │    ▲                                            │
-    //      │    └── true? ── ShardSequence ◄── odd, even ────┤
-    //      ▼                                                 ▼
-    //  EntryIndex ──────► entries in 64 KiB pages ◄──── ShardWriter: make room, write, publish
-    //  directory, groups    (EntryMemory, SlotPages)      EntryRegister: everything that an entry stands in
-    //      │                                              ├─ IEvictionPolicy   what goes
-    //      │                                              ├─ TimerWheel        what expires
-    //      └── what was read ──► HitRing ── later ──────► ┘
+    // Writers take the shard's lock. Readers take no lock, and validate their reads with a sequence lock:
     //
+    //   readers (lock-free)                                writers (one at a time)
+    //       │    ▲                                             │
+    //       │    └─ validate ─ ShardSequence ◄── increment ────┤
+    //       ▼                                                  ▼
+    //   EntryIndex ──────► entries in pages ◄───────────── ShardWriter: free space, write, publish
+    //   directory, groups  (EntryMemory, SlotPages)        EntryRegister: keeps all structures consistent
+    //       │                                               ├─ TimerWheel        finds expired entries
+    //       └── recorded reads ──► HitRing ── in batches ─► └─ IEvictionPolicy   selects victims
     private readonly Lock _lock = new();
     private readonly HitRing _hits = new();
     private readonly EntryIndex _index;
@@ -32,10 +35,11 @@ internal sealed class Shard : IDisposable
     private readonly PlaceRules _places;
     private readonly ShardLimits _limits;
 
-    /// <param name="limits">What it may take.</param>
-    /// <param name="region">Where its pages come from.</param>
-    /// <param name="number">Which of the region's shards it is.</param>
-    /// <param name="shared">What it has together with the other shards of the store.</param>
+    /// <summary>Creates an empty shard.</summary>
+    /// <param name="limits">The shard's memory budget and other limits.</param>
+    /// <param name="region">The region from which the shard rents pages.</param>
+    /// <param name="number">The shard's index among the shards that share <paramref name="region"/>.</param>
+    /// <param name="shared">The state that all shards of the store share.</param>
     public Shard(in ShardLimits limits, PageRegion region, short number, SharedParts shared)
     {
         _limits = limits;
@@ -49,13 +53,13 @@ internal sealed class Shard : IDisposable
         Large = new LargeValues(_lock, _hits, _register, _writer, limits.MaxValueBytes);
     }
 
-    /// <summary>What needs no lock.</summary>
+    /// <summary>The component that reads from this shard without taking its lock.</summary>
     public ShardReader Reader { get; }
 
-    /// <summary>What receives and lends values in pieces.</summary>
+    /// <summary>The component that writes large values incrementally and pins values for zero-copy reads.</summary>
     public LargeValues Large { get; }
 
-    /// <summary>Whether drafts or pins still use its memory.</summary>
+    /// <summary>Whether any uncommitted entry or pinned value still uses the shard's memory.</summary>
     public bool IsHeld
     {
         get
@@ -64,7 +68,10 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Stores a value, or says why not.</summary>
+    /// <summary>
+    /// Stores a value if it fits and the write's condition is met. Otherwise returns a result with the reason for the
+    /// rejection.
+    /// </summary>
     public WriteResult Write(
         scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
     {
@@ -82,9 +89,10 @@ internal sealed class Shard : IDisposable
             bool winsTie = _places.IsTie(in options, entry) && IsGreater(value, entry);
             if (_places.Refusal(in options, key, place, winsTie) is { } refusal) return refusal;
             long endsAt = Expiry.Of(options.ExpiresAt, options.Idle, now);
-            return endsAt <= now
-                ? _writer.Forget(entry, key, in options)
-                : _writer.Count(_writer.Store(place, key, value, in options, endsAt, now), key, in options);
+            if (endsAt <= now) return _writer.Forget(entry, key, in options);
+
+            StoreOutcome outcome = _writer.Store(place, key, value, in options, endsAt, now);
+            return _writer.Count(outcome, key, in options);
         }
     }
 
@@ -122,9 +130,10 @@ internal sealed class Shard : IDisposable
     }
 
     /// <summary>
-    /// Offers the entries around a position of hash space to a filter and moves the position behind them.
+    /// Copies the unexpired entries that match <paramref name="filter"/> from the bucket group at the scan cursor
+    /// <paramref name="position"/> into <paramref name="pass"/>, and advances the cursor to the next group.
     /// </summary>
-    /// <returns>How many entries were looked at, expired ones included.</returns>
+    /// <returns>The number of entries examined, including expired entries.</returns>
     public int Scan<TFilter>(ref ulong position, long now, ref TFilter filter, ScanPass pass)
         where TFilter : IEntryFilter, allows ref struct
     {
@@ -144,8 +153,8 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Copies a value for a scan: no touch, and nothing is counted.</summary>
-    /// <returns>False if there is no entry, or its value is longer than the target.</returns>
+    /// <summary>Copies a key's value for a scan. The read does not count as an access, a hit or a miss.</summary>
+    /// <returns>False if the key has no entry, or the value is longer than <paramref name="target"/>.</returns>
     public bool TryCopyValue(scoped EntryKey key, long now, Span<byte> target, out EntryInfo info)
     {
         info = default;
@@ -160,8 +169,8 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Drops what the wheel says is due.</summary>
-    /// <returns>The steps taken, at most <paramref name="maxWork"/>.</returns>
+    /// <summary>Takes the shard's lock and removes entries that have expired by <paramref name="now"/>.</summary>
+    /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
     public int Reclaim(long now, int maxWork)
     {
         lock (_lock)
@@ -170,7 +179,9 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Adds the shard's hottest keys to a list.</summary>
+    /// <summary>
+    /// Appends up to <paramref name="count"/> of the shard's most frequently read keys to <paramref name="target"/>.
+    /// </summary>
     public void AddHottest(int count, long now, List<HotKey> target)
     {
         lock (_lock)
@@ -206,31 +217,43 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Compares all structures with each other; adds a sentence for each fault.</summary>
+    /// <summary>
+    /// Takes the shard's lock, verifies that its data structures agree, and adds a message to <paramref name="faults"/>
+    /// for each inconsistency.
+    /// </summary>
     public void Check(ICollection<string> faults)
     {
         lock (_lock) _register.Check(faults);
     }
 
-    /// <summary>Ends all changes.</summary>
+    /// <summary>Closes the shard, so that later reads and writes throw <see cref="ObjectDisposedException"/>.</summary>
     public void Close()
     {
         lock (_lock) _register.Close();
     }
 
-    /// <summary>Gives the memory back, its own and the region's. All shards of the region must be closed.</summary>
+    /// <summary>
+    /// Releases the physical memory of the shard and of its whole page region. All shards that share the region must be
+    /// closed first.
+    /// </summary>
     public void Dispose() => _register.Dispose();
 
-    // What needs no long block fits even the smallest shard.
-    private bool CanHold(int keyLength, int valueLength) =>
-        valueLength <= _limits.MaxValueBytes
-        && ((valueLength <= EntryLayout.MaxShortValue && keyLength <= EntryLayout.MaxShortKey)
-            || _writer.CanHold(keyLength, valueLength));
+    // Returns whether the value is within the size limit and the entry would fit in an empty shard. An entry whose
+    // lengths fit in the compact header fits in even the smallest shard, so the full calculation is skipped for it.
+    private bool CanHold(int keyLength, int valueLength)
+    {
+        if (valueLength > _limits.MaxValueBytes) return false;
+        bool isCompact = valueLength <= EntryLayout.MaxShortValue && keyLength <= EntryLayout.MaxShortKey;
+        return isCompact || _writer.CanHold(keyLength, valueLength);
+    }
 
     private static bool LeavesTombstone(scoped in WriteOptions options, long now) =>
         options.Version > 0 && options.ExpiresAt > now;
 
-    /// <summary>A removal of what is not there: it may still leave a tombstone, or a later one.</summary>
+    /// <summary>
+    /// Handles the removal of a key that has no live entry. The removal may still add a tombstone, or replace the
+    /// existing tombstone with one that has a higher version or expires later.
+    /// </summary>
     private WriteResult RemoveAbsentLocked(
         uint tombstone, scoped EntryKey key, scoped in WriteOptions options, long now)
     {
@@ -258,7 +281,11 @@ internal sealed class Shard : IDisposable
         return order > 0 || (order == 0 && value.Length > shape.ValueLength);
     }
 
-    /// <returns>False if there was no room for other blocks; then the entry is gone.</returns>
+    /// <summary>
+    /// Sets an existing entry's version and expiration, in place if its header sections allow that, and otherwise by
+    /// rewriting the entry. The caller must hold the shard's lock.
+    /// </summary>
+    /// <returns>False if there was no space to rewrite the entry. In that case the entry is evicted.</returns>
     private bool RenewLocked(uint entry, scoped EntryKey key, scoped in WriteOptions options, long endsAt, long now)
     {
         EntryShape shape = _memory.Shape(entry);
@@ -270,16 +297,20 @@ internal sealed class Shard : IDisposable
             return true;
         }
 
-        // Other blocks than before: the entry is written anew, which replaces nothing in the eyes of the account.
+        // The new expiration needs different header sections, so copy the value out and store the entry again. The
+        // statistics do not count this as a replacement.
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
         StoreOutcome outcome = _writer.Store(entry, key, value, in renewed, endsAt, now);
         ArrayPool<byte>.Shared.Return(copy);
-        if (outcome == StoreOutcome.Added) _register.Counters.Writes++;   // making room evicted it, and it came again
+        // Freeing space evicted the entry and it was then added again, so count a write to keep the statistics
+        // balanced.
+        if (outcome == StoreOutcome.Added) _register.Counters.Writes++;
         if (outcome != StoreOutcome.NoRoom) return true;
         entry = _register.FindAlive(key, now);
-        if (entry != 0) _register.Drop(entry, key.Hash, RemovalReason.Evicted);   // an old end must not stay in force
+        // Evict the entry, because it must not stay in the store with its old expiration.
+        if (entry != 0) _register.Drop(entry, key.Hash, RemovalReason.Evicted);
         return false;
     }
 }

@@ -5,7 +5,10 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Walks over all structures of a shard and compares what they hold. For tests.</summary>
+/// <summary>
+/// Verifies that a shard's index, eviction policy, timer wheel, tombstone queue, allocator and counters agree on which
+/// entries exist. Intended for tests.
+/// </summary>
 internal sealed class ShardCheck(EntryRegister register, ICollection<string> faults)
 {
     private readonly EntryMemory _entries = register.Memory;
@@ -23,13 +26,13 @@ internal sealed class ShardCheck(EntryRegister register, ICollection<string> fau
         HashSet<uint> all = [.. indexed, .. register.Held.OutsideTheIndex];
         Compare("the pages", SlotsOf(0, _pages.Classes.QuarterPiece), all);
         uint[] pieces = [.. all.SelectMany(Pieces)];
-        Compare("the chains", pieces, [.. SlotsOf(_pages.Classes.QuarterPiece, _pages.Classes.FullPiece + 1)]);
+        Compare("the segments", pieces, [.. SlotsOf(_pages.Classes.QuarterPiece, _pages.Classes.FullPiece + 1)]);
 
         long charged = all.Sum(entry => (long)charge.Bytes(entry));
-        if (charged != register.Bytes) faults.Add($"entries of {charged} bytes are held, and {register.Bytes} counted");
+        if (charged != register.Bytes) faults.Add($"entries use {charged} bytes, but the count is {register.Bytes}");
         long alive = register.Counters.Entries;
         int held = indexed.Count - tombstones.Count;
-        if (held != alive) faults.Add($"{held} entries are held, and {alive} counted");
+        if (held != alive) faults.Add($"the shard has {held} entries, but its count is {alive}");
     }
 
     private bool EverEnds(uint entry) => _entries.EndOf(entry) != Expiry.Never;
@@ -37,7 +40,7 @@ internal sealed class ShardCheck(EntryRegister register, ICollection<string> fau
     private void Compare(string what, IReadOnlyCollection<uint> found, HashSet<uint> expected)
     {
         if (!expected.SetEquals(found)) faults.Add($"{what}: {found.Count} found, not the {expected.Count} expected");
-        if (found.Count != expected.Count) faults.Add($"{what}: something is there twice");
+        if (found.Count != expected.Count) faults.Add($"{what}: an item is duplicated or missing");
     }
 
     private List<uint> SlotsOf(int firstClass, int endClass)
@@ -60,7 +63,7 @@ internal sealed class ShardCheck(EntryRegister register, ICollection<string> fau
         uint before = entry;
         for (uint piece = _entries.FirstPiece(entry); piece != 0; piece = _entries.NextPiece(piece))
         {
-            if (_entries.BeforePiece(piece) != before) faults.Add($"piece {piece} does not know what is before it");
+            if (_entries.BeforePiece(piece) != before) faults.Add($"segment {piece} has a wrong back link");
             found.Add(piece);
             before = piece;
         }

@@ -4,16 +4,22 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Into how many shards a store is cut.</summary>
+/// <summary>
+/// Chooses the number of shards for a store, divides the store's limits among them, and creates the shards.
+/// </summary>
 internal static class ShardPlan
 {
     private const int ShardsPerCore = 4;
 
-    // Below this, a shard has too few entries to tell good ones from bad, and too few pages for all sizes of slot.
+    // The minimum size of a shard. A smaller shard has too few entries for good eviction decisions, and too few pages
+    // for all size classes.
     private const long MinShardBytes = 4 << 20;
     private const long MinShardEntries = 4000;
 
-    /// <summary>As many as writers can use, a power of two, but none too small for the greatest entry.</summary>
+    /// <summary>
+    /// Returns the number of shards for a store: a power of two, up to four per core, and low enough that each shard
+    /// can hold the largest allowed entry.
+    /// </summary>
     public static int CountFor(StoreOptions options, int cores)
     {
         long filled = options.BudgetBytes / MinShardBytes;
@@ -25,11 +31,12 @@ internal static class ShardPlan
         return count;
     }
 
-    /// <summary>Makes the shards, and the regions that they share.</summary>
+    /// <summary>Creates a store's shards and the page regions that they share.</summary>
     public static Shard[] Make(StoreOptions options, int count, SharedParts shared)
     {
         ShardLimits limits = Limits(options, count);
-        long more = options.MaxEntries % count;   // this many shards may hold one entry more than the others
+        // The number of shards that get one extra entry, because MaxEntries may not divide evenly.
+        long more = options.MaxEntries % count;
         int sharing = (int)Math.Clamp(ShardLimits.MaxRegionBytes / limits.BudgetBytes, 1, count);
         var shards = new Shard[count];
         PageRegion? region = null;
@@ -45,11 +52,12 @@ internal static class ShardPlan
     }
 
     /// <summary>
-    /// What each shard may take if there are so many; of the entries, its part rounded down, so that the sum does not
-    /// exceed the whole.
+    /// Returns the limits of each shard in a store with <paramref name="count"/> shards. The entry limit is rounded
+    /// down, so that the sum does not exceed the store's limit.
     /// </summary>
     public static ShardLimits Limits(StoreOptions options, int count) => new(
-        Math.Min(options.BudgetBytes / count, ShardLimits.MaxRegionBytes),   // more if MaxEntries allows few shards
+        // Cap the budget at one region's size, which it can exceed if a low MaxEntries allows only a few shards.
+        Math.Min(options.BudgetBytes / count, ShardLimits.MaxRegionBytes),
         options.MaxValueBytes,
         options.MaxEntries / count,
         BitOperations.Log2((uint)count),

@@ -8,27 +8,33 @@ using Pinyon.Store.Observation;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Reads from a shard without its lock.</summary>
-/// <param name="owner">The shard's lock, for the few reads that need it.</param>
-/// <param name="sequence">Says whether anything changed during a look.</param>
-/// <param name="hits">Where it leaves what was read.</param>
-/// <param name="register">The shard's register.</param>
+/// <summary>Reads entries from a shard optimistically, without taking the shard's lock in the common case.</summary>
+/// <param name="owner">
+/// The shard's lock, which is taken only to update expiration, to drain the read buffer, or after repeated conflicts
+/// with writers.
+/// </param>
+/// <param name="sequence">The sequence lock that detects writes during a read.</param>
+/// <param name="hits">The buffer that records reads for the eviction policy.</param>
+/// <param name="register">The shard's entries and the data structures that track them.</param>
 internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hits, EntryRegister register)
 {
-    // A read looks for the entry, copies it, and asks the sequence whether both were true. If it lost the race against
-    // a write, it looks again; after a few times it takes the lock, copies the value aside, and hands it over outside.
+    // A read finds the entry, copies the value, and then checks the sequence lock for a concurrent write. After a
+    // conflict, the read retries. After this many attempts, it takes the shard's lock, copies the value to a temporary
+    // buffer, and calls the sink after releasing the lock.
     private const int Tries = 8;
     private const int NeedsCare = EntryLayout.Long | EntryLayout.Idle | EntryLayout.Tombstone;
 
     private readonly EntryIndex _index = register.Index;
     private readonly EntryMemory _memory = register.Memory;
 
-    /// <summary>Hands an entry to a sink. No lock is held while the sink runs.</summary>
+    /// <summary>
+    /// Looks up a key and copies its value into <paramref name="sink"/>. No lock is held while the sink runs.
+    /// </summary>
     public ReadStatus Read<TSink>(scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
-        // Almost every read: an entry in one piece, without a time to idle, that is not being changed. ReadWithCare is
-        // the same in full, with all that can happen.
+        // Fast path for almost all reads: an unexpired entry in a single block, with no time to idle and no concurrent
+        // write. All other cases fall back to ReadSlow.
         uint begun = sequence.Begin();
         uint entry = _index.Find(key, hash);
         if (entry == 0) return ReadWithCare(key, hash, now, ref sink);
@@ -49,7 +55,8 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
 
     private bool IsTrue(uint begun) => (begun & 1) == 0 && sequence.IsStill(begun);
 
-    // Throws if the sink reserved less than the value's length without meaning it.
+    // Trims the sink's buffer to the value's length. Throws if the buffer is too short, unless it is empty or the sink
+    // allows truncation.
     private static Span<byte> Fit<TSink>(Span<byte> place, long length)
         where TSink : IEntrySink, allows ref struct =>
         place.IsEmpty || (TSink.TakesFirstBytes && place.Length < length) ? place : place[..(int)length];
@@ -63,19 +70,27 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
         return ReadWithCare(new(key, hash), now, ref sink, [], in nothing, isTold: false);
     }
 
-    // By value: what has its address taken lies in memory, also on the way that never comes here.
+    // Retries a read whose fast path conflicted with a write. The EntryInfo is passed by value, because taking its
+    // address would force the fast path to keep it in memory instead of in registers.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadStatus ReadAgain<TSink>(
         scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink, scoped Span<byte> target, EntryInfo known)
         where TSink : IEntrySink, allows ref struct =>
         ReadWithCare(new(key, hash), now, ref sink, target, in known, isTold: true);
 
-    /// <param name="key">The key.</param>
-    /// <param name="now">The caller's clock.</param>
-    /// <param name="sink">The sink.</param>
-    /// <param name="target">What it reserved already.</param>
-    /// <param name="known">What it was given then.</param>
-    /// <param name="isTold">Whether it was given anything.</param>
+    /// <summary>
+    /// Reads any kind of entry, retrying after conflicts with writers, and finally falls back to reading under the
+    /// shard's lock.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="sink">Receives the value.</param>
+    /// <param name="target">The buffer that the sink returned in an earlier attempt, if any.</param>
+    /// <param name="known">The metadata that was passed to the sink when it returned <paramref name="target"/>.</param>
+    /// <param name="isTold">
+    /// Whether an earlier attempt has called <see cref="IEntrySink.Reserve"/>, so that <paramref name="target"/> and
+    /// <paramref name="known"/> are valid.
+    /// </param>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadStatus ReadWithCare<TSink>(
         scoped EntryKey key,
@@ -89,7 +104,7 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
         EntryInfo told = known;
         for (int i = 0; i < Tries; i++)
         {
-            // 1. Find the entry, and believe it only if nothing changed since.
+            // 1. Find the entry and read its metadata. Retry if a write happened in the meantime.
             uint begun = sequence.Begin();
             uint entry = _index.Find(key.Bytes, key.Hash);
             if (entry == 0 || _memory.IsTombstone(entry))
@@ -104,14 +119,15 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
             long endsAt = shape.Has(EntryLayout.Times) ? _memory.EndsAt(entry) : Expiry.Never;
             if (!IsTrue(begun)) continue;
 
-            // 2. An expired entry goes; a time to idle begins again. Both need the lock, and change something.
+            // 2. If the entry has expired or its time to idle must restart, take the lock to remove or update the
+            //    entry, and then retry.
             if (endsAt <= now || (info.Idle != 0 && Expiry.Of(info.ExpiresAt, info.Idle, now) > endsAt))
             {
                 TouchOrDrop(key, now);
                 continue;
             }
 
-            // 3. Ask for a place, once for each version of the entry that was seen.
+            // 3. Get a buffer from the sink, unless an earlier attempt got one for the same metadata.
             if (!isTold || info != told)
             {
                 target = Fit<TSink>(sink.Reserve(in info), info.Length);
@@ -119,7 +135,7 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
                 isTold = true;
             }
 
-            // 4. Copy, and believe that only if nothing changed since step 1.
+            // 4. Copy the value. Retry if a write has happened since step 1.
             if (!_memory.TryCopyValue(entry, in shape, target) || !IsTrue(begun)) continue;
             sink.Commit(in info);
             if (hits.Hit(entry, key.Hash)) TellPolicy(now);
@@ -129,7 +145,10 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
         return ReadLocked(key, now, ref sink);
     }
 
-    /// <summary>Tells the policy what is in this thread's full ring, if the lock is free.</summary>
+    /// <summary>
+    /// Applies the current thread's buffered reads to the eviction policy. Does nothing if another thread holds the
+    /// shard's lock.
+    /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void TellPolicy(long now)
     {
@@ -153,8 +172,11 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
         }
     }
 
-    /// <summary>A read in the middle of many writes: copied under the lock first, then handed over.</summary>
-    [SuppressMessage("Reliability", "CA2000", Justification = "Arrays are given back to the pool below.")]
+    /// <summary>
+    /// Reads an entry under the shard's lock, after lock-free attempts have repeatedly conflicted with writers. The
+    /// value is copied to a temporary buffer, so that the sink runs after the lock is released.
+    /// </summary>
+    [SuppressMessage("Reliability", "CA2000", Justification = "The array is returned to the pool below.")]
     private ReadStatus ReadLocked<TSink>(scoped EntryKey key, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {

@@ -5,19 +5,20 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Makes room in one shard: moves entries together, and evicts what the policy says.</summary>
-/// <param name="register">The shard's entries.</param>
-/// <param name="sequence">Tells readers without a lock that something changes.</param>
-/// <param name="hits">What the policy must hear before it chooses.</param>
+/// <summary>Frees space in one shard before a write, by compacting fragmented pages and evicting entries.</summary>
+/// <param name="register">The shard's entries and the data structures that track them.</param>
+/// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
+/// <param name="hits">The buffered reads, which are applied to the eviction policy before it selects a victim.</param>
 internal sealed class ShardRoom(EntryRegister register, ShardSequence sequence, HitRing hits)
 {
-    // Room is made before anything is written: Make evicts until the slots of the new entry and its place in the index
-    // are sure to be had, and until the policy and the account can take its weight. The new entry is in no list
-    // until then, so it cannot be the victim of its own write, whatever the policy: what is stored can be read at once.
+    // Space is freed before anything is written. TryMakeSpace evicts until the new entry's blocks and index position
+    // can be allocated, and its weight fits in both the policy's capacity and the budget. The eviction policy does not
+    // track the new entry yet, so no policy can evict it during its own write, and a stored value can always be read
+    // immediately.
     //
-    // When no page is left, either some size class has as many free slots as a page holds, then its emptiest page is
-    // emptied into the others; or a victim goes, and its slot is one more free. When there is no victim left, the
-    // oldest tombstone goes.
+    // When no page is available and a size class has a page's worth of free blocks, the least used page of that class
+    // is compacted. Otherwise an entry is evicted, which frees its blocks. When no entries remain, the oldest tombstone
+    // is dropped.
     private const int CapacityStep = 512;
 
     private readonly SlotPages _pages = register.Pages;
@@ -25,13 +26,17 @@ internal sealed class ShardRoom(EntryRegister register, ShardSequence sequence, 
     private readonly int _allPages = (int)(register.CapacityBytes / register.Pages.Classes.PageBytes);
     private int _policyPages;
 
-    /// <summary>Evicts until an entry of this plan and its place in the index can be had.</summary>
-    /// <param name="plan">The slots it needs.</param>
-    /// <param name="key">Its key.</param>
-    /// <param name="added">Its weight.</param>
-    /// <param name="replaces">Whether an entry of the key is there and will go when the new one comes.</param>
-    /// <param name="now">The caller's clock.</param>
-    /// <returns>False if nothing is left to evict.</returns>
+    /// <summary>
+    /// Compacts pages and evicts entries until a new entry's blocks and index position can be allocated.
+    /// </summary>
+    /// <param name="plan">The blocks that the new entry needs.</param>
+    /// <param name="key">The new entry's key.</param>
+    /// <param name="added">The new entry's memory usage and eviction policy charge.</param>
+    /// <param name="replaces">
+    /// Whether the new entry will replace an existing entry or tombstone with the same key.
+    /// </param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>False if there is still not enough space and nothing is left to evict.</returns>
     public bool Make(in SlotPlan plan, scoped EntryKey key, Weight added, bool replaces, long now)
     {
         if (_pages.IsLoose && PagesNeeded(in plan, key.Hash) > 0) TryEmptyPage(_pages.SlackestClass());
@@ -41,34 +46,54 @@ internal sealed class ShardRoom(EntryRegister register, ShardSequence sequence, 
             {
                 int slackest = _pages.SlackestClass();
                 if (slackest >= 0 && TryEmptyPage(slackest)) continue;
-                if (TryEvict(now)) LowerCapacity(Growth(key, added, replaces).Charged);
-                else if (!register.TryDropTombstone() && !TryShrinkIndex()) return false;
+                if (TryEvict(now))
+                {
+                    LowerCapacity(Growth(key, added, replaces).Charged);
+                    continue;
+                }
+
+                if (register.TryDropTombstone() || TryShrinkIndex()) continue;
+                return false;
             }
-            else if (FitsAccounts(Growth(key, added, replaces))) return true;
-            else if (!TryRaiseCapacity(PagesNeeded(in plan, key.Hash)) && !TryEvict(now)) return true;
+
+            // There are enough pages. Continue until the entry also fits the policy's capacity and the budget, or
+            // until no other entry is left to evict.
+            if (FitsAccounts(Growth(key, added, replaces))) return true;
+            if (TryRaiseCapacity(PagesNeeded(in plan, key.Hash))) continue;
+            if (!TryEvict(now)) return true;
         }
     }
 
-    /// <summary>Whether an entry of this plan fits, if everything goes that may.</summary>
+    /// <summary>
+    /// Returns whether an entry with the given blocks could be stored if all unpinned entries were evicted.
+    /// </summary>
     public bool CouldHold(in SlotPlan plan, ulong hash) =>
         PagesNeeded(in plan, hash) <= _pages.PagesLeft
         || plan.FitsAlone(_allPages - _policyPages - _pages.PagesInPlace);
 
-    /// <summary>Whether nothing need go for the slots of an entry of this plan.</summary>
+    /// <summary>
+    /// Returns whether enough pages are available for an entry's blocks and index position without evicting or
+    /// compacting.
+    /// </summary>
     public bool HasPages(in SlotPlan plan, ulong hash) => PagesNeeded(in plan, hash) <= _pages.PagesLeft;
 
-    // The entry that is to be replaced may itself be evicted on the way.
+    // Returns the net weight that a write adds. The replaced entry is looked up on every call, because it may have been
+    // evicted in the meantime.
     private Weight Growth(scoped EntryKey key, Weight added, bool replaces) =>
         replaces ? added - register.WeightOf(key) : added;
 
-    private bool FitsAccounts(Weight growth) =>
-        (growth.Charged <= 0 || register.Policy.Charged + growth.Charged <= register.Policy.Capacity)
-        && register.Bytes + growth.Bytes <= register.CapacityBytes;
+    private bool FitsAccounts(Weight growth)
+    {
+        IEvictionPolicy policy = register.Policy;
+        bool fitsPolicy = growth.Charged <= 0 || policy.Charged + growth.Charged <= policy.Capacity;
+        return fitsPolicy && register.Bytes + growth.Bytes <= register.CapacityBytes;
+    }
 
     private int PagesNeeded(in SlotPlan plan, ulong hash) =>
         plan.PagesNeeded(_pages) + register.Index.PagesNeeded(hash);
 
-    // A policy's tables may grow while it learns; as many pages stay unused then.
+    // Reserves as many allocator pages as the eviction policy's tables have grown by, so that the shard stays within
+    // its budget. Returns false if not enough pages are available.
     private bool TryHoldPolicyPages()
     {
         long grown = Math.Max(0, register.PolicyGrowth);
@@ -94,8 +119,8 @@ internal sealed class ShardRoom(EntryRegister register, ShardSequence sequence, 
         return register.TryEvict(now);
     }
 
-    // The policy gets a capacity that pages of many sizes can really hold: a little less than what was held
-    // when pages ran out, a little more as long as some are left.
+    // Adapts the eviction policy's capacity to fragmentation. When pages run out, this method lowers the capacity to
+    // slightly below the current total charge. TryRaiseCapacity raises it again while spare pages remain.
     private void LowerCapacity(long growth)
     {
         if (register.CountsEntries) return;

@@ -3,39 +3,50 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Lets readers without a lock find out whether anything changed while they looked.</summary>
+/// <summary>
+/// A sequence lock (seqlock), which lets lock-free readers detect whether a writer modified the shard during their
+/// read.
+/// </summary>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
 internal sealed class ShardSequence
 {
-    // Even: nothing is being changed. A writer, with the shard's lock, makes it odd, changes, makes it even again:
+    // The counter s is even while no write is in progress. A writer holds the shard's lock, makes the counter odd,
+    // modifies the shard, and makes the counter even again:
     //
-    //     writer   s = 7 │ barrier │ change … change │ s = 8 (release)
-    //     reader                    r = s (acquire) │ look … look │ barrier │ r == s and even?  → what was seen is true
+    //     writer   s = 7 │ barrier │ modify … modify │ s = 8 (release)
+    //     reader                    r = s (acquire) │ read … read │ barrier │ r == s and even?  → the reads are valid
     //
-    // What could go wrong, and what forbids it:
+    // Four reorderings would break the protocol, and each is prevented:
     //
-    //   a change becomes visible before "odd"      the writer's barrier: stores after it stay behind the one before
-    //   "even" becomes visible before a change     the release: stores before it stay before it
-    //   the reader looks before it reads r         the acquire: loads after it stay behind it
-    //   the reader looks after it compares         the reader's barrier: loads before it are done before those behind
+    //   a modification is visible before the odd value   write barrier: later stores stay after the increment
+    //   the even value is visible before a modification  release: earlier stores stay before the increment
+    //   the reader loads data before it loads r          acquire: later loads stay after the load of r
+    //   the reader loads data after the comparison       read barrier: earlier loads complete before later ones
     //
-    // If any load of the reader saw a change of a writer, then its second load of s comes after that load, hence sees
-    // at least the "odd" that came before the change; and r was read before. So r ≠ s, or r was odd. On x64 none of
-    // the four costs an instruction (loads stay in order among loads, stores among stores), they only hold the
-    // compiler; on arm64 they are dmb ishst/ish, stlr, ldar and dmb ishld. What the reader looks at is plain memory,
-    // torn and stale as it may be: nothing follows from it before the comparison, and no address is followed that is
-    // not checked. (Boehm, "Can seqlocks get along with programming language memory models?", 2012.)
+    // If any of the reader's loads saw a modification, the reader's second load of s comes after that load, so it sees
+    // at least the odd value that preceded the modification. Since r was loaded earlier, either r ≠ s or r is odd. On
+    // x64, none of the four fences needs an instruction, because loads are ordered with loads and stores with stores;
+    // they only constrain the compiler. On arm64 they are dmb ishst/ish, stlr, ldar and dmb ishld. The data that a
+    // reader loads may be torn or stale, so the reader acts on it only after the comparison, and bounds-checks every
+    // reference that it follows. Source: Boehm, "Can seqlocks get along with programming language memory models?",
+    // 2012.
     //
-    // 32 bits come around after 2^31 changes within one look: a reader would have to sleep for minutes and wake exactly
-    // then. The number stands on a line of the cache that nothing else shares.
+    // The 32-bit counter wraps after 2^31 writes. To be misled, a reader would have to be suspended for minutes during
+    // one read and resume at exactly the same value. The counter has its own cache line to avoid false sharing.
     [FieldOffset(128)]
     private uint _value;
 
-    /// <summary>Begins a look. Odd while something is being changed: then come again later.</summary>
+    /// <summary>
+    /// Starts an optimistic read and returns the current sequence number. An odd number means that a write is in
+    /// progress and the reader must retry.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint Begin() => Volatile.Read(ref _value);
 
-    /// <summary>Whether everything seen since then is true.</summary>
+    /// <summary>
+    /// Returns true if the sequence number still equals <paramref name="begun"/>, which means that no write has started
+    /// or finished since <see cref="Begin"/> returned that number.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsStill(uint begun)
     {
@@ -43,13 +54,16 @@ internal sealed class ShardSequence
         return _value == begun;
     }
 
-    /// <summary>Announces a change. Under the lock; not nested.</summary>
+    /// <summary>
+    /// Marks the start of a write by making the sequence number odd. The caller must hold the shard's lock, and calls
+    /// must not be nested.
+    /// </summary>
     public void BeginChange()
     {
         _value++;
         Volatile.WriteBarrier();
     }
 
-    /// <summary>Ends a change.</summary>
+    /// <summary>Marks the end of a write by making the sequence number even again.</summary>
     public void EndChange() => Volatile.Write(ref _value, _value + 1);
 }

@@ -5,33 +5,41 @@ using Pinyon.Store.Removals;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>Writes entries, tombstones and drafts into one shard. Everything here needs the lock.</summary>
-/// <param name="register">The shard's entries.</param>
-/// <param name="sequence">Tells readers without a lock that something changes.</param>
-/// <param name="room">Makes room.</param>
+/// <summary>
+/// Writes entries, tombstones and uncommitted entries into one shard. Callers must hold the shard's lock.
+/// </summary>
+/// <param name="register">The shard's entries and the data structures that track them.</param>
+/// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
+/// <param name="room">Frees space before each write.</param>
 internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence, ShardRoom room)
 {
-    // Every write takes the same steps: make room, take slots, fill them where no reader looks yet, let the register
-    // make them visible. Only a value that fits the slot of the one before is written over it.
+    // A write frees space, allocates blocks, fills them while readers cannot reach them, and then publishes the entry
+    // through the registry. The exception is a new value of the same size class as the old value, which is overwritten
+    // in place.
     private readonly EntryRegister _register = register;
     private readonly ShardSequence _sequence = sequence;
     private readonly ShardRoom _room = room;
     private readonly EntrySlots _slots = register.Slots;
     private readonly EntryMemory _memory = register.Memory;
 
-    /// <summary>Whether an entry of such a size fits, if there is nothing else.</summary>
+    /// <summary>
+    /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.
+    /// </summary>
     public bool CanHold(int keyLength, int valueLength) =>
         EntryShape.Of(keyLength, valueLength, ShardLimits.AllBlocks, _memory.Classes)
             .Spread(_memory.Classes)
             .FitsAlone((int)(_register.CapacityBytes / _memory.Classes.PageBytes));
 
-    /// <summary>Stores a value under a key, in the place of its entry or tombstone if there is one.</summary>
-    /// <param name="place">What stands in the key's place now: an entry, a tombstone, or 0.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="value">The value, which fits the shard if nothing else is there.</param>
-    /// <param name="options">Version, flags and times.</param>
-    /// <param name="endsAt">The end that follows from the times; not over.</param>
-    /// <param name="now">The caller's clock.</param>
+    /// <summary>Stores a value, replacing the key's current entry or tombstone if there is one.</summary>
+    /// <param name="place">The key's current entry or tombstone, or 0 if it has neither.</param>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value. It must be small enough to fit in an empty shard.</param>
+    /// <param name="options">The new entry's version, flags and expiration.</param>
+    /// <param name="endsAt">
+    /// The expiration time that results from <paramref name="options"/>, in milliseconds. Must be after
+    /// <paramref name="now"/>.
+    /// </param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome Store(
         uint place,
         scoped EntryKey key,
@@ -59,18 +67,22 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         if (replaces && !_room.HasPages(in plan, key.Hash)) PrepareToReplace(place, key.Hash, now);
         if (!_room.Make(in plan, key, _register.WeightOf(in plan), replaces, now)) return StoreOutcome.NoRoom;
 
-        // Written where no reader looks yet, however long it takes.
+        // Readers cannot reach the new blocks yet, so they are filled outside the sequence lock, and a slow copy does
+        // not make readers retry.
         uint target = _slots.Take(in shape, in plan);
         _memory.WriteHead(target, in shape, in options, endsAt);
         _slots.Fill(target, in shape, key.Bytes, value);
         return Publish(target, key, replaces, now);
     }
 
-    /// <summary>Leaves a tombstone for a key that has no entry.</summary>
-    /// <param name="replaced">The older tombstone in its place; 0 = none.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="options">Version, flags, mark, and when it ends.</param>
-    /// <param name="now">The caller's clock.</param>
+    /// <summary>
+    /// Stores a tombstone for a key that has no live entry. If the tombstone does not fit, raises the key's tombstone
+    /// watermark instead.
+    /// </summary>
+    /// <param name="replaced">The key's older tombstone, which is removed, or 0 if there is none.</param>
+    /// <param name="key">The removed key.</param>
+    /// <param name="options">The tombstone's version, flags, marked bit and expiration time.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public void Bury(uint replaced, scoped EntryKey key, scoped in WriteOptions options, long now)
     {
         if (replaced != 0) _register.Drop(replaced, key.Hash, RemovalReason.Replaced);
@@ -96,11 +108,15 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         _register.AddTombstone(target, key.Hash);
     }
 
-    /// <summary>Takes the slots of an entry that is to be written piece by piece, and writes its key.</summary>
-    /// <returns>0 if too much is held already.</returns>
+    /// <summary>
+    /// Allocates the blocks of an uncommitted entry, whose value the caller will write incrementally, and writes its
+    /// key.
+    /// </summary>
+    /// <returns>The entry's reference, or 0 if other uncommitted or pinned entries use too much memory.</returns>
     public uint BeginDraft(scoped EntryKey key, int valueLength, long now)
     {
-        // Which times and flags it will have is not known yet: it gets all blocks, and uses those that it needs.
+        // The entry's expiration and flags are not known until it is committed, so allocate every optional header
+        // section.
         WriteOptions allBlocks = ShardLimits.AllBlocks;
         var shape = EntryShape.Of(key.Bytes.Length, valueLength, in allBlocks, _memory.Classes);
         SlotPlan plan = shape.Spread(_memory.Classes);
@@ -119,19 +135,26 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         return draft;
     }
 
-    /// <summary>Makes a whole draft an entry, in the place of the entry or tombstone that has its key now.</summary>
-    /// <param name="draft">The draft; it stays one if there is no room for it in the index.</param>
-    /// <param name="replaces">Whether something has the key now.</param>
-    /// <param name="key">Its key.</param>
-    /// <param name="options">Version, flags and times.</param>
-    /// <param name="endsAt">The end that follows from the times; not over.</param>
-    /// <param name="now">The caller's clock.</param>
+    /// <summary>
+    /// Commits a completely filled uncommitted entry: writes its metadata and adds it to the index, replacing the key's
+    /// current entry or tombstone.
+    /// </summary>
+    /// <param name="draft">The entry to commit. It stays uncommitted if there is no space for it in the index.</param>
+    /// <param name="replaces">Whether the key currently has an entry or a tombstone.</param>
+    /// <param name="key">The entry's key.</param>
+    /// <param name="options">The entry's version, flags and expiration.</param>
+    /// <param name="endsAt">
+    /// The expiration time that results from <paramref name="options"/>, in milliseconds. Must be after
+    /// <paramref name="now"/>.
+    /// </param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome PublishDraft(
         uint draft, bool replaces, scoped EntryKey key, scoped in WriteOptions options, long endsAt, long now)
     {
         EntryShape shape = _memory.Shape(draft);
         SlotPlan plan = shape.Spread(_memory.Classes);
-        Weight added = _register.WeightOf(in plan) with { Bytes = 0 };   // the bytes count since the draft began
+        // The entry's bytes were charged to the budget when it was allocated, so add only its policy charge.
+        Weight added = _register.WeightOf(in plan) with { Bytes = 0 };
         SlotPlan none = SlotPlan.None;
         if (!_room.Make(in none, key, added, replaces, now)) return StoreOutcome.NoRoom;
 
@@ -141,14 +164,17 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         return Publish(draft, key, replaces, now);
     }
 
-    /// <summary>Frees a draft that will not be finished.</summary>
+    /// <summary>Frees the memory of an uncommitted entry that will not be committed.</summary>
     public void DiscardDraft(uint draft)
     {
         _register.Held.RemoveDraft(draft);
         _slots.Free(draft);
     }
 
-    /// <summary>A write that had expired when it came: what it replaces goes, and nothing comes.</summary>
+    /// <summary>
+    /// Handles a write whose expiration time has already passed: removes the key's current entry, if any, and stores
+    /// nothing. The write is reported as stored and counted as expired.
+    /// </summary>
     public WriteResult Forget(uint replaced, scoped EntryKey key, scoped in WriteOptions options)
     {
         _register.Counters.Writes++;
@@ -165,7 +191,10 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         return new(WriteStatus.Stored, options.Version);
     }
 
-    /// <summary>Counts what became of a write, and says it to the caller.</summary>
+    /// <summary>
+    /// Updates the shard's statistics for the outcome of a write, and converts the outcome to the caller's
+    /// <see cref="WriteResult"/>.
+    /// </summary>
     public WriteResult Count(StoreOutcome outcome, scoped EntryKey key, scoped in WriteOptions options)
     {
         if (outcome == StoreOutcome.NoRoom)
@@ -181,14 +210,17 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         return new(WriteStatus.Stored, options.Version);
     }
 
-    /// <summary>Changes version and times of an entry that has room for them where it is.</summary>
-    /// <returns>False if it has not; then nothing changed.</returns>
+    /// <summary>
+    /// Updates an entry's version and expiration in place, if the entry has the required header sections.
+    /// </summary>
+    /// <returns>False if the entry needs different header sections. In that case the entry is unchanged.</returns>
     public bool TryRenew(uint entry, scoped in WriteOptions options, long endsAt)
     {
         EntryShape shape = _memory.Shape(entry);
         var wanted = EntryShape.Of(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
-        // A long value is not copied for a block that it needs no more, or never needed. (Without the idle block, the
-        // end in the times would have to say both "never" and the greatest time to live.)
+        // A large entry may keep header sections that it does not need, because dropping them would mean copying the
+        // value. This requires the idle section: without it, the timer section could not distinguish "never expires"
+        // from the maximum time to live.
         bool isLong = shape.Has(EntryLayout.Long) && shape.Has(EntryLayout.Idle);
         bool fits = isLong ? (wanted.State & ~shape.State) == 0 : wanted.State == shape.State;
         if (!fits) return false;
@@ -207,19 +239,23 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
         return !present.HasPieces && present.SizeClass == plan.SizeClass;
     }
 
-    /// <summary>Others must go before an entry can be replaced; or first its own pieces.</summary>
+    /// <summary>
+    /// Prepares to overwrite an entry when pages are scarce. An entry with segments is removed first to free its pages.
+    /// Any other entry is marked as recently used, so that other entries are evicted before it.
+    /// </summary>
     private void PrepareToReplace(uint place, ulong hash, long now)
     {
         if (_memory.IsTombstone(place)) return;
 
-        // Old and new value side by side could cost many others their place; the entry is absent for a moment instead.
+        // Remove a large old value before allocating the new one, because holding both could evict many other entries.
+        // The key is briefly absent instead.
         if (_memory.Shape(place).Spread(_memory.Classes).HasPieces) _register.Drop(place, hash, RemovalReason.Replaced);
         else _register.Policy.Hit(place, hash, now);
     }
 
     private StoreOutcome Publish(uint written, scoped EntryKey key, bool replaces, long now)
     {
-        // Again: making room may have moved what was there, or evicted it.
+        // Look up the key again, because freeing space may have moved or evicted its current entry.
         uint place = replaces ? _register.Index.Find(key.Bytes, key.Hash) : 0;
         if (place != 0 && !_memory.IsTombstone(place))
         {

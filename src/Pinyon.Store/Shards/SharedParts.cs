@@ -4,7 +4,10 @@ using Pinyon.Store.Removals;
 
 namespace Pinyon.Store.Shards;
 
-/// <summary>What the shards of a store have together.</summary>
+/// <summary>
+/// The state that all shards of a store share: tombstone watermarks, midpoint LRU settings, and the quotas for
+/// uncommitted entries and pinned values.
+/// </summary>
 internal sealed class SharedParts(StoreOptions options)
 {
     private const int LargeShare = 8;
@@ -17,9 +20,12 @@ internal sealed class SharedParts(StoreOptions options)
         PromotionMilliseconds = (int)options.MidpointOldTime.TotalMilliseconds,
     };
 
-    /// <summary>What drafts may take.</summary>
+    /// <summary>The store-wide memory quota for uncommitted entries: one eighth of the budget.</summary>
     public Allowance Drafts { get; } = new(options.BudgetBytes / LargeShare);
 
-    /// <summary>What pinned values may take, whether they are still there or not.</summary>
+    /// <summary>
+    /// The store-wide memory quota for pinned values, including values whose entries were already removed: one eighth
+    /// of the budget.
+    /// </summary>
     public Allowance Pins { get; } = new(options.BudgetBytes / LargeShare);
 }

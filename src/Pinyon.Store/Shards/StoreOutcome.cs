@@ -1,16 +1,17 @@
 namespace Pinyon.Store.Shards;
 
-/// <summary>What became of a value that was to be stored.</summary>
+/// <summary>The result of an attempt by <see cref="ShardWriter"/> to store a value.</summary>
 internal enum StoreOutcome : byte
 {
-    /// <summary>It is there, and no entry had its key.</summary>
+    /// <summary>The value was stored under a key that had no entry.</summary>
     Added,
 
-    /// <summary>It is there, in the place of the entry that had its key.</summary>
+    /// <summary>The value was stored and replaced the key's previous entry.</summary>
     Replaced,
 
     /// <summary>
-    /// It does not fit beside what must stay where it is: drafts, pinned values, the policy's tables. Nothing changed.
+    /// The value was not stored, because memory that cannot be evicted leaves too little space: uncommitted entries,
+    /// pinned values and the eviction policy's tables. Nothing changed.
     /// </summary>
     NoRoom,
 }
