@@ -3,24 +3,27 @@ using System.Text;
 
 namespace Pinyon.Testing;
 
-/// <summary>Counts the calls of a loader. Give all nodes the same one to count the loads of the cluster.</summary>
-/// <param name="loader">Gets the values.</param>
+/// <summary>
+/// Wraps a loader and counts its calls, in total and per key. Pass the same instance to all nodes to count the loads of
+/// the whole cluster.
+/// </summary>
+/// <param name="loader">The loader that produces the values.</param>
 public sealed class CountingLoader(Loader loader) : IGroupLoader
 {
     private readonly ConcurrentDictionary<CacheKey, int> _calls = new();
 
-    /// <summary>Loads text as UTF-8.</summary>
-    /// <param name="valueOf">Returns the value of a key, or null if there is none.</param>
+    /// <summary>Creates a counting loader from a function that returns text. The text is encoded as UTF-8.</summary>
+    /// <param name="valueOf">Returns the value for a key, or null if the key does not exist.</param>
     public CountingLoader(Func<string, string?> valueOf)
         : this((key, _, _) => new(
             valueOf($"{key}") is { } text ? LoadResult.Found(Encoding.UTF8.GetBytes(text)) : LoadResult.NotFound))
     {
     }
 
-    /// <summary>The loads that have begun, including those that failed.</summary>
+    /// <summary>The total number of loads that have started, including loads that failed.</summary>
     public int Count => _calls.Values.Sum();
 
-    /// <summary>The loads of one key that have begun.</summary>
+    /// <summary>Returns the number of loads that have started for the given key.</summary>
     public int CountOf(CacheKey key) => _calls.GetValueOrDefault(key);
 
     /// <inheritdoc/>

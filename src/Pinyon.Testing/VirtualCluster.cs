@@ -2,17 +2,36 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
 
-/// <summary>Real nodes on one thread and in virtual time, for tests of code that uses a cache.</summary>
+/// <summary>
+/// Runs a cluster of real Pinyon nodes on a single thread in virtual time, for testing code that uses the cache.
+/// </summary>
 /// <remarks>
-/// Whenever the test and all nodes wait, time jumps to the next timer. So leases, timeouts and expiry cost no real
-/// time, and no result depends on the speed of the machine. Messages pass through the real codec; no port is opened.
+/// Whenever the test and all nodes are waiting, time jumps to the next timer. Leases, timeouts and expiration therefore
+/// take no real time, and results do not depend on the speed of the machine. Messages pass through the real codec, but
+/// no port is opened.
 /// </remarks>
+/// <example>
+/// <code>
+/// VirtualCluster.Run(nodes: 3, pinyon => { }, async cluster =>
+/// {
+///     cluster.Kill(cluster.Nodes[0]);
+///     await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+///     Assert.Equal(2, cluster.Nodes.Count);
+/// });
+/// </code>
+/// </example>
 public sealed class VirtualCluster
 {
-    /// <summary>Gossip notices a death after this time at the earliest.</summary>
+    /// <summary>
+    /// The delay before a killed node is removed from the member list. It matches the earliest time at which gossip
+    /// detects a failure.
+    /// </summary>
     private static readonly TimeSpan NoticeTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Lets lost calls time out, and stand-ins return what was written in an owner's place.</summary>
+    /// <summary>
+    /// How long <see cref="HealAsync"/> waits after links are restored, so that lost requests time out and fallback
+    /// nodes deliver their hints to the owners.
+    /// </summary>
     private static readonly TimeSpan HealTime = TimeSpan.FromSeconds(5);
 
     private readonly List<VirtualNode> _nodes = [];
@@ -30,20 +49,26 @@ public sealed class VirtualCluster
         _configure = configure;
     }
 
-    /// <summary>The nodes that were neither killed nor stopped, in the order of their start.</summary>
+    /// <summary>
+    /// The running nodes, in the order in which they were started. Killed and stopped nodes are excluded.
+    /// </summary>
     public IReadOnlyList<VirtualNode> Nodes => [.. _nodes.Where(node => !node.HasEnded)];
 
-    /// <summary>The virtual clock. The services of each node have a <see cref="TimeProvider"/> that follows it.
+    /// <summary>
+    /// The cluster's virtual clock. Each node's services include a <see cref="TimeProvider"/> that follows this clock.
     /// </summary>
     public TimeProvider Time => _time;
 
-    /// <summary>Starts a cluster, runs a test on the calling thread, and disposes the services of all nodes.</summary>
-    /// <param name="nodes">How many nodes there are to begin with.</param>
-    /// <param name="configure">Called for each node, to add groups and services.</param>
-    /// <param name="test">The test; its exception is rethrown.</param>
-    /// <param name="limit">The virtual time after which the test counts as hanging; null: two hours.</param>
+    /// <summary>
+    /// Starts a virtual cluster, runs a test against it on the calling thread, and then disposes the services of all
+    /// nodes.
+    /// </summary>
+    /// <param name="nodes">The initial number of nodes.</param>
+    /// <param name="configure">Called for each node to add its groups and services.</param>
+    /// <param name="test">The test to run. An exception from the test is rethrown.</param>
+    /// <param name="limit">The virtual time after which the test is considered hung, or null for two hours.</param>
     /// <exception cref="InvalidOperationException">
-    /// The test hangs, or used another thread without <see cref="InRealTimeAsync(Func{Task})"/>.
+    /// The test hung, or used another thread outside <see cref="InRealTimeAsync(Func{Task})"/>.
     /// </exception>
     public static void Run(
         int nodes, Action<PinyonBuilder> configure, Func<VirtualCluster, Task> test, TimeSpan? limit = null)
@@ -58,48 +83,70 @@ public sealed class VirtualCluster
             new VirtualCluster(time, configure).RunAsync(nodes, test, most));
     }
 
-    /// <summary>The node that owns a key now. One that was killed owns its keys for five more seconds.</summary>
+    /// <summary>
+    /// Returns the node that currently owns a key. A killed node remains the owner of its keys for five more seconds.
+    /// </summary>
     public VirtualNode OwnerOf(CacheKey key)
     {
         string owner = Nodes[0].Node.OwnerOf(key).Name;
         return _nodes.Single(node => node.Name == owner);
     }
 
-    /// <summary>Lets virtual time pass while the nodes work.</summary>
+    /// <summary>
+    /// Advances the virtual clock by <paramref name="time"/>. The nodes' timers and background work run during that
+    /// time.
+    /// </summary>
     public Task AdvanceAsync(TimeSpan time) => Task.Delay(time, _time);
 
-    /// <summary>Runs code that needs real I/O or other threads. Meanwhile, time passes at the pace of real time.
+    /// <summary>
+    /// Runs code that needs real I/O or other threads. Until the code completes, virtual time advances no faster than
+    /// real time.
     /// </summary>
     public Task InRealTimeAsync(Func<Task> work) => _run.InRealTimeAsync(work);
 
-    /// <summary>Drops all messages between a node and the other nodes.</summary>
+    /// <summary>
+    /// Simulates a network partition that isolates a node: all messages between this node and the other nodes are
+    /// dropped until <see cref="HealAsync"/> is called.
+    /// </summary>
     public void Cut(VirtualNode node)
     {
         foreach (VirtualNode other in _nodes.Where(other => other != node)) Cut(node, other);
     }
 
-    /// <summary>Drops all messages between two nodes.</summary>
+    /// <summary>
+    /// Simulates a network partition between two nodes: all messages between them, in both directions, are dropped
+    /// until <see cref="HealAsync"/> is called.
+    /// </summary>
     public void Cut(VirtualNode one, VirtualNode other)
     {
         _cuts.UnionWith([(Own(one), Own(other)), (other, one)]);
         SetLinks();
     }
 
-    /// <summary>Stops a node's timers and holds its messages back, as a long pause of its process does.</summary>
+    /// <summary>
+    /// Simulates a long pause of a node's process: the node's timers do not fire and its messages are held until
+    /// <see cref="HealAsync"/> is called.
+    /// </summary>
     public void Freeze(VirtualNode node)
     {
         Own(node).Clock.Freeze();
         SetLinks();
     }
 
-    /// <summary>Delays each message from and to a node; a request and its reply take twice that time.</summary>
+    /// <summary>
+    /// Adds latency to every message to or from a node. A request and its reply together are delayed by twice
+    /// <paramref name="delay"/>.
+    /// </summary>
     public void Delay(VirtualNode node, TimeSpan delay)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(delay, TimeSpan.Zero);
         _network.Delays[Own(node).Member.Address] = delay;
     }
 
-    /// <summary>Ends all cuts, freezes and delays, and lets about five seconds pass for the nodes to recover.</summary>
+    /// <summary>
+    /// Removes all partitions, freezes and delays, and then advances virtual time by about five seconds so that the
+    /// nodes recover.
+    /// </summary>
     public async Task HealAsync()
     {
         _cuts.Clear();
@@ -115,14 +162,19 @@ public sealed class VirtualCluster
         await SettleAsync();
     }
 
-    /// <summary>Ends a node without warning, and loses its entries. The others drop it five seconds later.</summary>
+    /// <summary>
+    /// Simulates a crash: the node stops immediately and its entries are lost. The other nodes remove it from their
+    /// member lists five seconds later.
+    /// </summary>
     public void Kill(VirtualNode node)
     {
         End(Own(node));
         _time.CreateTimer(_ => Drop(node), state: null, NoticeTime, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Ends a node in good order: it hands its entries over first.</summary>
+    /// <summary>
+    /// Stops a node gracefully. The node migrates its entries to the other nodes before it leaves the cluster.
+    /// </summary>
     public async Task StopAsync(VirtualNode node)
     {
         await Own(node).Node.LeaveAsync();
@@ -131,8 +183,11 @@ public sealed class VirtualCluster
         End(node);
     }
 
-    /// <summary>Starts another node, and waits until it has its keys.</summary>
-    /// <param name="configure">Replaces that of the cluster, for example with a new version of the application.</param>
+    /// <summary>Starts a new node, and waits until the node's slots have been migrated to it.</summary>
+    /// <param name="configure">
+    /// Configures the new node instead of the cluster's callback, for example to simulate a new version of the
+    /// application.
+    /// </param>
     public async Task<VirtualNode> AddAsync(Action<PinyonBuilder>? configure = null) =>
         (await StartAsync(1, configure ?? _configure))[0];
 
@@ -143,16 +198,23 @@ public sealed class VirtualCluster
             await StartAsync(nodes, _configure);
             Task running = TestAsync();
             await Task.WhenAny(running, AdvanceAsync(limit));
-            await (running.IsCompleted ? running : throw new InvalidOperationException(
-                $"The test has not ended after {limit} of virtual time. Raise its limit, or wrap code that needs real "
-                + $"I/O or other threads in {nameof(InRealTimeAsync)}."));
+            if (!running.IsCompleted)
+            {
+                throw new InvalidOperationException(
+                    $"The test did not complete within {limit} of virtual time. Increase its timeout, or wrap code "
+                    + $"that needs real I/O or other threads in {nameof(InRealTimeAsync)}.");
+            }
+
+            await running;
         }
         finally
         {
             foreach (VirtualNode node in _nodes) await InRealTimeAsync(() => node.DisposeAsync().AsTask());
         }
 
-        async Task TestAsync() => await test(this);   // ends on this thread, wherever the test does
+        // Awaiting the test here makes the task complete on the simulation thread, even if the test completes on
+        // another thread.
+        async Task TestAsync() => await test(this);
     }
 
     private async Task<VirtualNode[]> StartAsync(int count, Action<PinyonBuilder> configure)
@@ -169,7 +231,10 @@ public sealed class VirtualCluster
         return added;
     }
 
-    /// <summary>Waits until no slot moves, or for a minute if faults prevent that.</summary>
+    /// <summary>
+    /// Advances virtual time until no slot migration is in progress, or for at most one minute if injected faults block
+    /// the migration.
+    /// </summary>
     private async Task SettleAsync()
     {
         TimeSpan end = _time.Elapsed + TimeSpan.FromMinutes(1);
@@ -213,9 +278,11 @@ public sealed class VirtualCluster
         }
     }
 
-    private InProcessLink LinkOf(VirtualNode from, VirtualNode to) =>
-        from.HasEnded || _cuts.Contains((from, to)) ? InProcessLink.Silent
-        : to.HasEnded ? InProcessLink.Refused
-        : from.Clock.IsFrozen || to.Clock.IsFrozen ? InProcessLink.Held
-        : InProcessLink.Up;
+    private InProcessLink LinkOf(VirtualNode from, VirtualNode to)
+    {
+        if (from.HasEnded || _cuts.Contains((from, to))) return InProcessLink.Silent;
+        if (to.HasEnded) return InProcessLink.Refused;
+        if (from.Clock.IsFrozen || to.Clock.IsFrozen) return InProcessLink.Held;
+        return InProcessLink.Up;
+    }
 }

@@ -5,7 +5,9 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
 
-/// <summary>One instance of an application in a <see cref="VirtualCluster"/>.</summary>
+/// <summary>
+/// One application instance in a <see cref="VirtualCluster"/>, with its own service provider and Pinyon node.
+/// </summary>
 public sealed class VirtualNode
 {
     private const long UsualMemory = 32 << 20;
@@ -24,21 +26,23 @@ public sealed class VirtualNode
         _services = services.BuildServiceProvider(validateScopes: true);
         if (_services.GetServices<NodeKey>().Any(static key => key.Value is not null))
         {
-            throw new NotSupportedException("A virtual cluster has one node for each instance: add none with a key.");
+            throw new NotSupportedException(
+                "VirtualCluster does not support keyed nodes. Call AddPinyon without a key.");
         }
 
-        _ = _services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().CurrentValue;   // the weight is known now
+        // Resolve the options now. That runs ApplyTestSettings, which gives Member its configured weight.
+        _ = _services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().CurrentValue;
     }
 
-    /// <summary>Its name among the members: <c>node1</c>, <c>node2</c> and so on.</summary>
+    /// <summary>The node's member name in the cluster: <c>node1</c>, <c>node2</c> and so on.</summary>
     public string Name => Member.Name;
 
-    /// <summary>The services of this instance alone. Hosted services are not started.</summary>
-    /// <exception cref="InvalidOperationException">It was killed or stopped.</exception>
+    /// <summary>The service provider of this application instance. Hosted services are not started.</summary>
+    /// <exception cref="InvalidOperationException">The node was killed or stopped.</exception>
     public IServiceProvider Services =>
         HasEnded ? throw new InvalidOperationException($"{Name} was killed or stopped.") : _services;
 
-    /// <summary>Its node.</summary>
+    /// <summary>The <see cref="PinyonNode"/> that runs in this application instance.</summary>
     public PinyonNode Node => Get<PinyonNode>();
 
     internal Member Member { get; private set; }
@@ -49,14 +53,14 @@ public sealed class VirtualNode
 
     internal bool HasEnded { get; set; }
 
-    /// <summary>One of its services.</summary>
+    /// <summary>Resolves a required service from this application instance's service provider.</summary>
     public T Get<T>()
         where T : notnull => Services.GetRequiredService<T>();
 
-    /// <summary>One of its groups.</summary>
+    /// <summary>Returns this node's cache group with the given name.</summary>
     public Group Group(string name = PinyonNodeOptions.DefaultGroup) => Node.Group(name);
 
-    /// <summary>Its name.</summary>
+    /// <summary>Returns the node's <see cref="Name"/>.</summary>
     public override string ToString() => Name;
 
     internal ValueTask DisposeAsync()
@@ -65,7 +69,10 @@ public sealed class VirtualNode
         return _services.DisposeAsync();
     }
 
-    /// <summary>Replaces all that concerns a real network, so that a test can reuse the setup of production.</summary>
+    /// <summary>
+    /// Overrides all network, discovery and TLS options with in-process equivalents, so that a test can reuse the
+    /// application's production configuration.
+    /// </summary>
     private void Rewire(PinyonOptions options, InProcessTransport network)
     {
         Member = new Member(Name, $"{Member.Address}", options.Weight);

@@ -2,21 +2,28 @@ using Pinyon.Peers;
 
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>What carries the messages of simulated nodes.</summary>
+/// <summary>A simulated network that carries messages between test nodes and can inject faults.</summary>
 internal interface INetwork
 {
-    /// <summary>The transport of one process, with its clock. What ran at its address before is gone.</summary>
+    /// <summary>
+    /// Creates the peer transport for a newly started member process, which uses the clock <paramref name="time"/>. The
+    /// process replaces any earlier process at the same address.
+    /// </summary>
     IPeerTransport Join(Member member, TimeProvider time);
 
-    /// <summary>A member's process has ended: its connections break, and new ones are refused.</summary>
+    /// <summary>
+    /// Simulates the exit of a member's process: its connections break, and new connections to it are refused.
+    /// </summary>
     void End(Member member);
 
-    /// <summary>Hands the requests to a member to its process.</summary>
+    /// <summary>Registers the handler that receives the requests sent to a member's address.</summary>
     void Listen(Member member, IPeerHandler handler);
 
-    /// <summary>Makes the way from one member to another work or fail.</summary>
+    /// <summary>
+    /// Sets the state of the one-way link from one member to another, to inject or remove a network fault.
+    /// </summary>
     void Set(Member from, Member to, InProcessLink link);
 
-    /// <summary>Breaks the connections between two members, and loses what is under way on them.</summary>
+    /// <summary>Breaks the connections between two members. Messages in flight on those connections are lost.</summary>
     void Break(Member one, Member other);
 }

@@ -1,6 +1,9 @@
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>Runs tasks at once on the thread that starts them: loads begin with their flights.</summary>
+/// <summary>
+/// A task scheduler that runs each task synchronously on the thread that starts it. Tests use it to run loaders
+/// deterministically, without loader threads.
+/// </summary>
 internal sealed class ImmediateScheduler : TaskScheduler
 {
     protected override void QueueTask(Task task) => TryExecuteTask(task);

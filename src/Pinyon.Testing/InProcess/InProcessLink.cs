@@ -1,17 +1,17 @@
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>The state of a link in <see cref="InProcessTransport"/>.</summary>
+/// <summary>The state of a simulated one-way network link in <see cref="InProcessTransport"/>.</summary>
 internal enum InProcessLink
 {
-    /// <summary>Messages arrive.</summary>
+    /// <summary>The link delivers messages normally.</summary>
     Up,
 
-    /// <summary>Connections are refused.</summary>
+    /// <summary>The link refuses connections, as if no process were listening.</summary>
     Refused,
 
-    /// <summary>Messages are lost; there is never an answer.</summary>
+    /// <summary>The link drops messages silently, so the sender never gets a reply.</summary>
     Silent,
 
-    /// <summary>Messages wait until the link is released, as with a frozen process.</summary>
+    /// <summary>The link holds messages until its state changes, as if a process were paused.</summary>
     Held,
 }

@@ -9,15 +9,20 @@ using Pinyon.Peers.Details;
 
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>A member reached through <see cref="InProcessTransport"/>.</summary>
+/// <summary>
+/// A simulated connection to one member, which sends requests through an <see cref="InProcessTransport"/>.
+/// </summary>
 /// <remarks>
-/// A message in flight arrives, and a write that arrives is applied, even if its sender has given up. After a call that
-/// did not get through, the connection opens anew.
+/// A request in flight is still delivered, and a delivered write is still applied, even if the sender has stopped
+/// waiting. After a request times out or finds the member unreachable, the next request reopens the connection.
 /// </remarks>
 internal sealed class InProcessPeer(
     InProcessTransport transport, Member member, TimeProvider time, Member? sender, IPeerObserver? observer) : IPeer
 {
-    /// <summary>After this in silence, calls to a member that cannot answer a ping end, as on a lane.</summary>
+    /// <summary>
+    /// How long a request waits without any reply from the member before it fails, provided that the link is down so
+    /// that a ping would fail too. This imitates the keep-alive of a real peer connection.
+    /// </summary>
     private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(1.5);
 
     private long _heard = time.GetTimestamp();
@@ -47,7 +52,8 @@ internal sealed class InProcessPeer(
         cancellationToken.ThrowIfCancellationRequested();
         transport.Count(member, request.Operation);
         using var late = new CancellationTokenSource(timeout, time);
-        var silent = new CancellationTokenSource();   // not disposed: a late pulse may still cancel it
+        // Not disposed, because a late keep-alive timer callback may still cancel it.
+        var silent = new CancellationTokenSource();
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, late.Token, silent.Token);
         long sent = time.GetTimestamp();
         using ITimer pulse = time.CreateTimer(_ => Check(), state: null, LongestSilence, LongestSilence / 10);
@@ -61,11 +67,14 @@ internal sealed class InProcessPeer(
         catch (Exception fault) when (fault is not PeerException)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw silent.IsCancellationRequested
-                ? PeerFailureText.Make(PeerFailure.Unreachable, member, "it does not answer", new TimeoutException())
-                : late.IsCancellationRequested
-                ? PeerFailureText.Make(PeerFailure.TimedOut, member, "", fault)
-                : PeerFailureText.Make(PeerFailure.Broken, member, fault.Message, fault);
+            if (silent.IsCancellationRequested)
+            {
+                throw PeerFailureText.Make(
+                    PeerFailure.Unreachable, member, "it does not respond", new TimeoutException());
+            }
+
+            if (late.IsCancellationRequested) throw PeerFailureText.Make(PeerFailure.TimedOut, member, "", fault);
+            throw PeerFailureText.Make(PeerFailure.Broken, member, fault.Message, fault);
         }
 
         void Check()
@@ -100,7 +109,7 @@ internal sealed class InProcessPeer(
         ThrowIfFault(RequestCodec.Read(message, out PeerRequest? arriving));
         if (stream is not null)
         {
-            PeerItem item = arriving!.Items[0];   // received in pieces, as it was sent
+            PeerItem item = arriving!.Items[0]; // The sender streamed the value, so give the receiver a stream too.
             item = item with { Value = default, Stream = new ValueInMemory(item.Value) };
             arriving = arriving with { Items = [item] };
         }
@@ -133,7 +142,9 @@ internal sealed class InProcessPeer(
         return returning!;
     }
 
-    /// <summary>Both sides learn what the other one has cleared, as when a lane opens.</summary>
+    /// <summary>
+    /// Simulates the handshake of a new peer connection, in which both members exchange their invalidation watermarks.
+    /// </summary>
     private void Open(IPeerHandler handler)
     {
         _isOpen = true;

@@ -2,10 +2,13 @@ using Pinyon.Peers;
 
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>An <see cref="InProcessTransport"/> as seen by one member.</summary>
-/// <param name="transport">The network.</param>
-/// <param name="sender">The member that sends, so that the link between two members can be cut.</param>
-/// <param name="time">The sender's clock, for the deadlines of its calls.</param>
+/// <summary>
+/// The peer transport of one member on an <see cref="InProcessTransport"/>. It tags each request with its sender, so
+/// that tests can inject faults between specific members.
+/// </summary>
+/// <param name="transport">The simulated network.</param>
+/// <param name="sender">The member that sends the requests.</param>
+/// <param name="time">The sender's clock, which measures the timeouts of its requests.</param>
 internal sealed class InProcessSender(InProcessTransport transport, Member sender, TimeProvider time) : IPeerTransport
 {
     /// <inheritdoc/>

@@ -4,12 +4,16 @@ using Pinyon.Peers.Budget;
 
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>Members in one process that reach each other through the real codec, without a network.</summary>
+/// <summary>
+/// A simulated network that connects members in one process without sockets, and lets tests inject latency and link
+/// failures.
+/// </summary>
 /// <remarks>
-/// Every request and reply is encoded, framed, validated and decoded as with gRPC, so nothing passes here that the wire
-/// would refuse, and "nodes" share no memory. Members are found by address, as on a network.
+/// Every request and reply is encoded, validated and decoded by the real codec. A message that the real transport would
+/// reject is therefore rejected here too, and nodes share no buffers. Members are looked up by address, as on a real
+/// network.
 /// </remarks>
-/// <param name="time">The clock for deadlines and for the delay of messages.</param>
+/// <param name="time">The clock for request timeouts and message delays.</param>
 internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, INetwork
 {
     private readonly ConcurrentDictionary<HostPort, IPeerHandler> _handlers = new();
@@ -17,51 +21,78 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IN
     private readonly ConcurrentDictionary<(HostPort, PeerOperation), int> _calls = new();
     private TaskCompletionSource _linksChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The longest message in bytes, as in a real transport.</summary>
+    /// <summary>The maximum size of an encoded message, in bytes. The default matches the real transport.</summary>
     public int MaxMessageBytes { get; init; } = 72 << 20;
 
-    /// <summary>The message budget, shared by all nodes of one transport.</summary>
+    /// <summary>
+    /// The message budget, which limits the memory of large messages. All nodes on this transport share it.
+    /// </summary>
     public MessageBudgets Budgets { get; init; } = MessageBudgets.Unbounded;
 
-    /// <summary>Awaited for each request that a link lets through, before its receiver sees it.</summary>
+    /// <summary>
+    /// An optional test hook that is awaited for each request after it has crossed the link and before the receiver
+    /// handles it.
+    /// </summary>
     public Func<Member, PeerRequest, ValueTask>? BeforeDelivery { get; set; }
 
-    /// <summary>Awaited for each reply, after the request was executed and before the reply is sent.</summary>
+    /// <summary>
+    /// An optional test hook that is awaited for each request after the receiver has handled it and before the reply is
+    /// sent.
+    /// </summary>
     public Func<Member, PeerRequest, ValueTask>? BeforeReply { get; set; }
 
     /// <summary>
-    /// Returns the delay of the next message, for each request and each reply; null = no delay. Messages with different
-    /// delays overtake each other.
+    /// An optional function that returns the delay of each request and reply, or null for no delay. Messages with
+    /// different delays can arrive out of order.
     /// </summary>
     public Func<TimeSpan>? Latency { get; set; }
 
-    /// <summary>A further delay of the messages from and to the members at these addresses.</summary>
+    /// <summary>Additional latency per member address, applied to every message to or from that member.</summary>
     public ConcurrentDictionary<HostPort, TimeSpan> Delays { get; } = new();
 
     internal TimeProvider Time => time;
 
-    /// <summary>Connects a node to its address, in place of any earlier one.</summary>
+    /// <summary>
+    /// Registers the handler that receives the requests sent to a member's address, replacing any earlier handler.
+    /// </summary>
     public void Listen(Member member, IPeerHandler handler) => _handlers[member.Address] = handler;
 
-    /// <summary>Makes the link to a member work or fail, for all later requests.</summary>
+    /// <summary>
+    /// Sets the state of the links from all senders to <paramref name="member"/>, to inject or remove a network fault
+    /// for later requests.
+    /// </summary>
     public void Set(Member member, InProcessLink link) => Set((null, member.Address), link);
 
-    /// <summary>Makes the link from one member to another work or fail, for requests and replies.</summary>
-    /// <remarks>Only for nodes whose transport is <see cref="From"/>; others' calls have no sender.</remarks>
+    /// <summary>
+    /// Sets the state of the one-way link from one member to another. The state applies to both requests and replies in
+    /// that direction.
+    /// </summary>
+    /// <remarks>
+    /// Affects only nodes whose transport was created by <see cref="From"/>, because other requests have no known
+    /// sender.
+    /// </remarks>
     public void Set(Member from, Member to, InProcessLink link) => Set((from.Address, to.Address), link);
 
-    /// <summary>The number of requests for an operation to a member, including those that did not reach it.</summary>
+    /// <summary>
+    /// Returns the number of requests for <paramref name="operation"/> that were sent to a member, including requests
+    /// that were not delivered.
+    /// </summary>
     public int Calls(Member member, PeerOperation operation) =>
         _calls.GetValueOrDefault((member.Address, operation));
 
-    /// <summary>The number of requests to a member.</summary>
+    /// <summary>
+    /// Returns the total number of requests that were sent to a member, including requests that were not delivered.
+    /// </summary>
     public int Calls(Member member) => Enum.GetValues<PeerOperation>().Sum(operation => Calls(member, operation));
 
     /// <inheritdoc/>
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
         new InProcessPeer(this, member, time, sender: null, observer);
 
-    /// <summary>The transport of one node, with that node's clock for its deadlines.</summary>
+    /// <summary>
+    /// Creates the peer transport for the node <paramref name="sender"/>, which measures request timeouts with that
+    /// node's clock.
+    /// </summary>
     public IPeerTransport From(Member sender, TimeProvider senderTime) =>
         new InProcessSender(this, sender, senderTime);
 
@@ -71,7 +102,9 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IN
     /// <inheritdoc/>
     void INetwork.End(Member member) => _handlers.TryRemove(member.Address, out _);
 
-    /// <summary>Does nothing: each message travels on its own.</summary>
+    /// <summary>
+    /// Does nothing, because this transport delivers each message independently and has no connections to break.
+    /// </summary>
     void INetwork.Break(Member one, Member other)
     {
     }
@@ -87,13 +120,19 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IN
             : toAll;
     }
 
-    /// <summary>Whether a ping would be answered: pings are fast, however slow requests are.</summary>
+    /// <summary>
+    /// Returns whether the links between two members are up in both directions, so that a ping would succeed. Message
+    /// delays are ignored, because they do not apply to pings.
+    /// </summary>
     internal bool Connects(Member? from, Member to) =>
         LinkBetween(from, to) is InProcessLink.Up && LinkBetween(to, from) is InProcessLink.Up;
 
     internal IPeerHandler? HandlerAt(Member member) => _handlers.GetValueOrDefault(member.Address);
 
-    /// <summary>Completes when a message has arrived, possibly never.</summary>
+    /// <summary>
+    /// Simulates the transmission of one message: waits for the configured latency, and for as long as the link holds
+    /// messages. The task never completes if the link drops the message.
+    /// </summary>
     internal async Task CarryAsync(Member? from, Member? to)
     {
         if (Latency is { } latency)

@@ -1,17 +1,24 @@
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>A clock that stands still until a test moves it.</summary>
+/// <summary>A virtual clock that advances only when a test tells it to.</summary>
 /// <remarks>
-/// <see cref="Advance"/> goes from timer to timer: each fires at its own time, in the order of due times and then of
-/// setting, on the thread that advances. What a timer sets up within the span fires within the same call.
-/// FakeTimeProvider of Microsoft.Extensions.TimeProvider.Testing serves all other tests; it jumps to the end of the
-/// span before any timer fires, cannot go to the next timer, and does not tell when a timer has been set.
+/// <para>
+/// <see cref="Advance"/> steps from timer to timer. Each timer fires at its own due time, on the advancing thread.
+/// Timers with equal due times fire in the order in which they were set. A timer that a callback sets within the
+/// advanced interval fires during the same call.
+/// </para>
+/// <para>
+/// Other tests use <c>FakeTimeProvider</c> from Microsoft.Extensions.TimeProvider.Testing. That class jumps to the end
+/// of the interval before it fires any timer, cannot advance to the next timer, and does not signal when a timer has
+/// been set.
+/// </para>
 /// </remarks>
 internal sealed class ManualTimeProvider : TimeProvider
 {
     private readonly Lock _lock = new();
 
-    // A timer that is set again or removed leaves its entry behind: only that of its last setting counts.
+    // The scheduled timers, ordered by due time. Changing or removing a timer leaves a stale item in the queue, which
+    // is skipped because its sequence number no longer matches the timer's.
     private readonly PriorityQueue<ManualTimer, (TimeSpan Due, long Sequence)> _timers = new();
     private readonly List<(int Count, TaskCompletionSource Reached)> _waiters = [];
     private readonly DateTimeOffset _start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
@@ -21,7 +28,7 @@ internal sealed class ManualTimeProvider : TimeProvider
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>How many timers are set and have not fired.</summary>
+    /// <summary>The number of timers that are scheduled and have not fired yet.</summary>
     public int PendingTimers
     {
         get
@@ -33,14 +40,14 @@ internal sealed class ManualTimeProvider : TimeProvider
         }
     }
 
-    /// <summary>The time since this clock was made.</summary>
+    /// <summary>The virtual time that has passed since this clock was created.</summary>
     public TimeSpan Elapsed
     {
         get => new(Volatile.Read(ref _ticks));
         private set => Volatile.Write(ref _ticks, value.Ticks);
     }
 
-    /// <summary>The time until the next timer falls due; null if none is set.</summary>
+    /// <summary>The virtual time until the next timer is due, or null if no timer is scheduled.</summary>
     public TimeSpan? UntilNext
     {
         get
@@ -63,7 +70,10 @@ internal sealed class ManualTimeProvider : TimeProvider
         return timer;
     }
 
-    /// <summary>Completes as soon as this many timers are set: the code under test has begun to wait.</summary>
+    /// <summary>
+    /// Returns a task that completes once at least <paramref name="count"/> timers are scheduled. Tests use it to
+    /// detect that the code under test has started waiting.
+    /// </summary>
     public Task WhenTimersAsync(int count)
     {
         lock (_lock)
@@ -79,7 +89,9 @@ internal sealed class ManualTimeProvider : TimeProvider
         }
     }
 
-    /// <summary>Moves the time on and fires what falls due on the way.</summary>
+    /// <summary>
+    /// Advances the clock by <paramref name="span"/>, and fires each timer that becomes due at its own due time.
+    /// </summary>
     public void Advance(TimeSpan span)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(span, TimeSpan.Zero);
@@ -95,8 +107,8 @@ internal sealed class ManualTimeProvider : TimeProvider
         }
     }
 
-    /// <summary>Moves the time on to the next timer that falls due, and fires it.</summary>
-    /// <returns>Whether there was one.</returns>
+    /// <summary>Advances the clock to the due time of the next timer, and fires that timer.</summary>
+    /// <returns>False if no timer is scheduled.</returns>
     public bool AdvanceToNext()
     {
         ManualTimer? timer = TakeNext(TimeSpan.MaxValue);
@@ -149,7 +161,7 @@ internal sealed class ManualTimeProvider : TimeProvider
         while (_timers.TryPeek(out ManualTimer? next, out (TimeSpan Due, long Sequence) first))
         {
             if (next.Sequence == first.Sequence) return (next, first.Due);
-            _timers.Dequeue();   // it was set again or removed
+            _timers.Dequeue(); // Discard a stale item: its timer was rescheduled or removed.
         }
 
         return null;

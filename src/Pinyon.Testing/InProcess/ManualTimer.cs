@@ -1,14 +1,20 @@
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>A timer of <see cref="ManualTimeProvider"/>, whose lock guards all but the callback.</summary>
+/// <summary>
+/// A timer that runs on the virtual clock of a <see cref="ManualTimeProvider"/>. The provider's lock guards the timer's
+/// state, and the callback runs outside that lock.
+/// </summary>
 internal sealed class ManualTimer(ManualTimeProvider owner, TimerCallback callback, object? state) : ITimer
 {
-    /// <summary>The <see cref="Sequence"/> of a timer that will not fire.</summary>
+    /// <summary>The value of <see cref="Sequence"/> while the timer is not scheduled.</summary>
     internal const long NotSet = 0;
 
     internal TimeSpan Period { get; set; }
 
-    /// <summary>Another number for each setting, in their order.</summary>
+    /// <summary>
+    /// An increasing number that is assigned each time the timer is scheduled. It orders timers with equal due times,
+    /// and identifies stale items in the provider's queue.
+    /// </summary>
     internal long Sequence { get; set; }
 
     internal bool IsSet => Sequence != NotSet;

@@ -1,12 +1,17 @@
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>One node's clocks in a world of many: its wall clock may be wrong, and the node may be frozen.</summary>
+/// <summary>
+/// The clock of one simulated node. It follows a shared virtual clock, and can simulate wall-clock skew and process
+/// pauses.
+/// </summary>
 /// <remarks>
-/// As for a process that is stopped and resumed: time passes, and timers that became due fire once each when it
-/// resumes.
+/// While the node is frozen, time passes but its timers do not fire. When the node resumes, each timer that became due
+/// fires once, as in a process that was suspended and resumed.
 /// </remarks>
-/// <param name="world">The time that all nodes share.</param>
-/// <param name="ahead">How far the wall clock is ahead of the world's; negative = behind.</param>
+/// <param name="world">The virtual clock that all nodes share.</param>
+/// <param name="ahead">
+/// The offset of this node's wall clock from the shared clock. A negative offset puts the node's clock behind.
+/// </param>
 internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead = default) : TimeProvider
 {
     private readonly List<Action> _due = [];
@@ -17,7 +22,10 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
 
     public bool IsFrozen => _thawed is not null;
 
-    /// <summary>When it was last resumed, as a timestamp.</summary>
+    /// <summary>
+    /// The timestamp at which the node last resumed from a simulated pause, or <see cref="long.MinValue"/> if it never
+    /// has.
+    /// </summary>
     public long ThawedAt { get; private set; } = long.MinValue;
 
     public override DateTimeOffset GetUtcNow() => world.GetUtcNow() + _ahead;
@@ -30,7 +38,10 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
         return new HeldTimer(world.CreateTimer(_ => FireOrHold(fire), state: null, dueTime, period), fire, _due);
     }
 
-    /// <summary>Sets the wall clock forward, or back.</summary>
+    /// <summary>
+    /// Shifts the node's wall clock by <paramref name="time"/>, which may be negative. Timestamps and timers are not
+    /// affected.
+    /// </summary>
     public void Jump(TimeSpan time) => _ahead += time;
 
     public void Freeze() => _thawed ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -40,11 +51,14 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
         TaskCompletionSource? thawed = _thawed;
         _thawed = null;
         ThawedAt = world.GetTimestamp();
-        while (TakeDue() is { } fire) fire();   // one that fires may dispose others
+        // Dequeue one callback at a time, because a callback may dispose other timers that are due.
+        while (TakeDue() is { } fire) fire();
         thawed?.SetResult();
     }
 
-    /// <summary>Completes when the node runs.</summary>
+    /// <summary>
+    /// Returns a task that completes when the node resumes, or a completed task if the node is not frozen.
+    /// </summary>
     public Task WhenRunningAsync() => _thawed?.Task ?? Task.CompletedTask;
 
     private void FireOrHold(Action fire)
@@ -71,7 +85,9 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
         }
     }
 
-    /// <summary>A timer that is disposed while its node is frozen does not fire when that goes on.</summary>
+    /// <summary>
+    /// Wraps a timer so that disposing it also cancels a callback that was deferred while the node was frozen.
+    /// </summary>
     private sealed class HeldTimer(ITimer inner, Action fire, List<Action> due) : ITimer
     {
         public bool Change(TimeSpan dueTime, TimeSpan period) => inner.Change(dueTime, period);

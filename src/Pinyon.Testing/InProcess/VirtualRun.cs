@@ -2,14 +2,16 @@ using System.Collections.Concurrent;
 
 namespace Pinyon.Testing.InProcess;
 
-/// <summary>Runs asynchronous code on the calling thread alone, in virtual time.</summary>
+/// <summary>
+/// A synchronization context that runs asynchronous code deterministically on the calling thread, in virtual time.
+/// </summary>
 /// <remarks>
-/// All ready work runs first, in the order in which it became ready. Only when all of it waits does time advance, to
-/// the next timer. Nothing is random, so code that takes its randomness from one seed repeats exactly.
+/// Ready continuations run in FIFO order. Only when none is ready does time advance to the next timer. The scheduler
+/// has no randomness, so code whose own randomness comes from one seed is exactly reproducible.
 /// </remarks>
 internal sealed class VirtualRun : SynchronizationContext
 {
-    private const string Advice = "Give delays and timers the cluster's TimeProvider. "
+    private const string Advice = "Pass the cluster's TimeProvider to delays and timers. "
         + "Wrap code that needs real I/O or other threads in InRealTimeAsync.";
 
     private static readonly TimeSpan RealStep = TimeSpan.FromMilliseconds(10);
@@ -25,11 +27,13 @@ internal sealed class VirtualRun : SynchronizationContext
     {
     }
 
-    /// <summary>Runs <paramref name="main"/> to its end and rethrows its exception.</summary>
-    /// <param name="time">The clock of everything that runs.</param>
-    /// <param name="limit">How far that clock may go; not ending before that is an error.</param>
-    /// <param name="main">What to run.</param>
-    /// <exception cref="InvalidOperationException">Code continued on other threads, or can never end.</exception>
+    /// <summary>Runs <paramref name="main"/> to completion on the calling thread, and rethrows its exception.</summary>
+    /// <param name="time">The virtual clock that all simulated code uses.</param>
+    /// <param name="limit">The maximum virtual time that <paramref name="main"/> may take before the run fails.</param>
+    /// <param name="main">The asynchronous code to run.</param>
+    /// <exception cref="InvalidOperationException">
+    /// The code continued on another thread, deadlocked, or exceeded <paramref name="limit"/>.
+    /// </exception>
     public static void Run(ManualTimeProvider time, TimeSpan limit, Func<Task> main)
     {
         SynchronizationContext? outer = Current;
@@ -45,10 +49,14 @@ internal sealed class VirtualRun : SynchronizationContext
         }
     }
 
-    /// <summary>Runs work that may use other threads. Until it ends, time passes no faster than real time.</summary>
+    /// <summary>
+    /// Runs work that may use other threads or real I/O. Until the work completes, virtual time advances no faster than
+    /// real time.
+    /// </summary>
     public async Task InRealTimeAsync(Func<Task> work)
     {
-        _mayStray = true;   // for good: what the work starts may outlive it
+        // Allow other threads for the rest of the run, because tasks that the work starts may outlive it.
+        _mayStray = true;
         Interlocked.Increment(ref _realWork);
         try
         {
@@ -91,15 +99,15 @@ internal sealed class VirtualRun : SynchronizationContext
             else if (time.Elapsed > end || !time.AdvanceToNext())
             {
                 throw new InvalidOperationException(_hasStrayed
-                    ? $"Something waits for another thread: under virtual time everything runs on one. {Advice}"
-                    : $"Something waits for ever: it is {time.Elapsed}, and the run has not ended. {Advice}");
+                    ? $"The test is waiting for another thread, but virtual time runs on a single thread. {Advice}"
+                    : $"The test is hung: it has not completed after {time.Elapsed} of virtual time. {Advice}");
             }
         }
 
         if (_hasStrayed)
         {
             throw new InvalidOperationException(
-                $"Something ran on another thread, so this run will not repeat itself. {Advice}");
+                $"Code ran on another thread, so this test run is not reproducible. {Advice}");
         }
 
         main.GetAwaiter().GetResult();
