@@ -1,8 +1,13 @@
 namespace Pinyon.Etcd;
 
-/// <summary>How long to wait before the next attempt: 0.1 s, twice as long after each failure, at most 2 s.</summary>
-/// <remarks>Spread by a quarter both ways, so that members which failed together do not return together.</remarks>
-/// <param name="seed">Differs between members.</param>
+/// <summary>
+/// Computes retry delays with exponential backoff. The delay starts at 100 ms and doubles after each failure, up to 2
+/// seconds.
+/// </summary>
+/// <remarks>
+/// Each delay has ±25% jitter, so that members that failed at the same time do not retry at the same time.
+/// </remarks>
+/// <param name="seed">The seed for the jitter. It should differ between members.</param>
 internal sealed class Backoff(int seed)
 {
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(100);
@@ -11,7 +16,10 @@ internal sealed class Backoff(int seed)
     private readonly Random _random = new(seed);
     private TimeSpan _next = Shortest;
 
-    /// <summary>Whether nothing has failed since the last success.</summary>
+    /// <summary>
+    /// Whether no retry delay has been requested since the last <see cref="Reset"/>, which means that the current
+    /// failure is the first in a row.
+    /// </summary>
     public bool IsFirst => _next == Shortest;
 
     public void Reset() => _next = Shortest;

@@ -6,9 +6,11 @@ using Pinyon.Etcd.Wire;
 
 namespace Pinyon.Etcd;
 
-/// <summary>A connection to one of etcd's members. Every call but the watch ends within two seconds.</summary>
-/// <param name="endpoint">Its address.</param>
-/// <param name="channel">Closed with this connection.</param>
+/// <summary>
+/// A gRPC connection to one etcd server. Every call except <see cref="WatchAsync"/> times out after two seconds.
+/// </summary>
+/// <param name="endpoint">The address of the etcd server.</param>
+/// <param name="channel">The gRPC channel to that server. It is disposed with this connection.</param>
 internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDisposable
 {
     public static readonly TimeSpan LongestCall = TimeSpan.FromSeconds(2);
@@ -21,17 +23,22 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
 
     public void Dispose() => channel.Dispose();
 
-    /// <returns>The lease's number.</returns>
+    /// <summary>
+    /// Creates an etcd lease whose time to live is <paramref name="time"/>, rounded up to whole seconds.
+    /// </summary>
+    /// <returns>The ID of the etcd lease.</returns>
     public async Task<long> GrantAsync(TimeSpan time, CancellationToken cancellationToken)
     {
         var request = new LeaseGrantRequest { TTL = (long)Math.Ceiling(time.TotalSeconds) };
         return (await TakeAsync(_leases.LeaseGrantAsync(request, Limits(cancellationToken)))).ID;
     }
 
-    /// <returns>False: etcd does not have the lease any more.</returns>
+    /// <summary>Renews an etcd lease with one keep-alive request.</summary>
+    /// <returns>False if the lease has expired or was revoked.</returns>
     public async Task<bool> RenewAsync(long lease, CancellationToken cancellationToken)
     {
-        // A call for each renewal has a deadline of its own, which a stream for all of them has not.
+        // Open a new keep-alive stream for each renewal, so that each renewal has its own deadline. A shared stream
+        // could not provide that.
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
             _leases.LeaseKeepAlive(Limits(cancellationToken));
         await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, cancellationToken);
@@ -46,7 +53,8 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
         TakeAsync(_entries.PutAsync(
             new PutRequest { Key = key, Value = value, Lease = lease }, Limits(cancellationToken)));
 
-    /// <returns>The entries whose keys begin so, and the revision at which they are these.</returns>
+    /// <summary>Reads all etcd keys that start with <paramref name="prefix"/>.</summary>
+    /// <returns>The keys with their values, and the etcd revision at which they were read.</returns>
     public async Task<(IReadOnlyList<KeyValue> Entries, long Revision)> ListAsync(
         ByteString prefix, CancellationToken cancellationToken)
     {
@@ -55,11 +63,14 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
         return (response.Kvs, response.Header.Revision);
     }
 
-    /// <summary>What changes from a revision on; nothing at first, when the watch has begun. Ends when etcd ends it, as
-    /// after a compaction.</summary>
+    /// <summary>
+    /// Streams batches of changes to the etcd keys that start with <paramref name="prefix"/>, beginning at
+    /// <paramref name="revision"/>. The first batch is empty and confirms that the watch has started. The stream
+    /// completes when etcd cancels the watch, for example after a compaction.
+    /// </summary>
     /// <remarks>
-    /// A member of etcd that is cut off from the others would keep a watch open and never know of a change. With this
-    /// header it ends the watch when it has no leader.
+    /// An etcd server that is partitioned from its cluster would keep the watch open without reporting any changes. The
+    /// <c>hasleader</c> header makes the server cancel the watch when it has no leader.
     /// </remarks>
     public async IAsyncEnumerable<IReadOnlyList<Event>> WatchAsync(
         ByteString prefix, long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -74,24 +85,29 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
         }
     }
 
-    /// <summary>Why a call failed, as the end of a sentence.</summary>
+    /// <summary>
+    /// Returns a short description of a failed etcd call, without a final period, for use in a log message.
+    /// </summary>
     public static string Describe(Exception fault) => fault switch
     {
-        RpcException { StatusCode: StatusCode.DeadlineExceeded } => $"no answer within {LongestCall.TotalSeconds} s",
+        RpcException { StatusCode: StatusCode.DeadlineExceeded } => $"timed out after {LongestCall.TotalSeconds} s",
         RpcException { Status.DebugException: { } inner } => inner.GetBaseException().Message.TrimEnd('.'),
         RpcException rpc => rpc.Status.Detail.TrimEnd('.'),
         _ => fault.Message.TrimEnd('.'),
     };
 
-    /// <summary>The first key behind all that begin so.</summary>
+    /// <summary>
+    /// Returns the exclusive end of the etcd key range that contains all keys starting with <paramref name="prefix"/>.
+    /// </summary>
     private static ByteString EndOf(ByteString prefix)
     {
         byte[] end = prefix.ToByteArray();
-        end[^1]++;   // prefixes end with a slash
+        end[^1]++; // The increment cannot overflow, because every prefix ends with a slash.
         return UnsafeByteOperations.UnsafeWrap(end);
     }
 
-    // gRPC's deadline is a time of the wall clock.
+    // Creates call options with the call timeout. This uses the system clock, because a gRPC deadline is a wall-clock
+    // time.
     private static CallOptions Limits(CancellationToken cancellationToken) =>
         new(deadline: TimeProvider.System.GetUtcNow().UtcDateTime + LongestCall, cancellationToken: cancellationToken);
 

@@ -6,7 +6,10 @@ using Pinyon.Membership;
 
 namespace Pinyon.Etcd;
 
-/// <summary>What an application's code and configuration say of etcd.</summary>
+/// <summary>
+/// Collects and validates an application's etcd settings from code and configuration, and creates the
+/// <see cref="EtcdMembership"/> from them.
+/// </summary>
 internal sealed class EtcdDirectory(string[] endpoints) : IMemberDirectory
 {
     private readonly List<string> _faults = [];
@@ -20,7 +23,7 @@ internal sealed class EtcdDirectory(string[] endpoints) : IMemberDirectory
     public void Read(IConfiguration section)
     {
         var reader = new SectionReader(section, _faults);
-        if (reader.OwnText is { Length: > 0 }) reader.Refuse("it is a section; set Endpoints in it.");
+        if (reader.OwnText is { Length: > 0 }) reader.Refuse("this is a section, not a value. Set its Endpoints.");
         string[] listed = [.. reader.List(nameof(_options.Endpoints)).Select(item => item.Text)];
         if (listed.Length > 0) _endpoints = listed;
         _options = _options with

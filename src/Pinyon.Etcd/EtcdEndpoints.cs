@@ -5,10 +5,15 @@ using Grpc.Net.Client;
 
 namespace Pinyon.Etcd;
 
-/// <summary>Connects to etcd's members in turn.</summary>
+/// <summary>
+/// Creates connections to the configured etcd endpoints in round-robin order, with the configured TLS certificates.
+/// </summary>
 internal sealed class EtcdEndpoints : IDisposable
 {
-    /// <summary>etcd closes connections that are pinged more often than every 5 s.</summary>
+    /// <summary>
+    /// The idle time after which an HTTP/2 keep-alive ping is sent. It exceeds 5 seconds because etcd closes
+    /// connections that ping more often than that.
+    /// </summary>
     private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(6);
 
     private static readonly TimeSpan PingTime = TimeSpan.FromSeconds(2);
@@ -17,21 +22,29 @@ internal sealed class EtcdEndpoints : IDisposable
     private volatile Credentials _credentials;
     private int _next = -1;
 
-    /// <exception cref="IOException">A certificate or a key cannot be read.</exception>
+    /// <summary>
+    /// Creates the factory and reads the TLS certificate files that <paramref name="options"/> names.
+    /// </summary>
+    /// <exception cref="IOException">A certificate or key file cannot be read.</exception>
     public EtcdEndpoints(EtcdOptions options)
     {
         _options = options;
         _credentials = Read(options);
     }
 
-    /// <summary>What can be wrong with a file of a certificate or a key.</summary>
+    /// <summary>
+    /// Returns whether an exception means that a certificate or key file is missing, unreadable or invalid.
+    /// </summary>
     public static bool IsFaultOfFile(Exception fault) =>
         fault is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of configured etcd endpoints.</summary>
     public int Count => _options.Endpoints.Count;
 
-    /// <summary>A connection to the next one, which opens with its first call.</summary>
+    /// <summary>
+    /// Creates a connection to the next etcd endpoint in round-robin order. The socket is opened by the connection's
+    /// first call.
+    /// </summary>
     public EtcdConnection Connect()
     {
         Uri endpoint = _options.Endpoints[(int)((uint)Interlocked.Increment(ref _next) % _options.Endpoints.Count)];
@@ -54,17 +67,20 @@ internal sealed class EtcdEndpoints : IDisposable
         X509Certificate2Collection authorities = [];
         if (options.AuthorityFile is { } authority)
         {
-            // With an empty file, the connection would trust the system's authorities.
+            // Reject a CA file without certificates, because the connection would otherwise trust the system's CAs.
             authorities.ImportFromPemFile(authority);
             if (authorities.Count == 0) throw new IOException($"{authority} has no certificate in PEM format.");
         }
 
-        return new Credentials(authorities, options.CertificateFile is { } own
-            ? X509Certificate2.CreateFromPemFile(own, options.KeyFile)
+        return new Credentials(authorities, options.CertificateFile is { } certificateFile
+            ? X509Certificate2.CreateFromPemFile(certificateFile, options.KeyFile)
             : null);
     }
 
-    /// <summary>Reads the files for each connection: certificates are renewed while this node runs.</summary>
+    /// <summary>
+    /// Reloads the TLS certificate files, or returns the previous certificates if the files cannot be read. Called for
+    /// each new connection, because certificates may be renewed while the node runs.
+    /// </summary>
     private Credentials Renew()
     {
         try
@@ -73,7 +89,8 @@ internal sealed class EtcdEndpoints : IDisposable
         }
         catch (Exception fault) when (IsFaultOfFile(fault))
         {
-            return _credentials;   // they are being written
+            // The files are probably being replaced right now, so keep using the previous certificates.
+            return _credentials;
         }
     }
 
@@ -91,6 +108,8 @@ internal sealed class EtcdEndpoints : IDisposable
         return options;
     }
 
-    /// <summary>The CAs that this client trusts, and its own certificate.</summary>
+    /// <summary>
+    /// The TLS material for etcd connections: the trusted CA certificates and the optional client certificate.
+    /// </summary>
     private sealed record Credentials(X509Certificate2Collection Authorities, X509Certificate2? Own);
 }

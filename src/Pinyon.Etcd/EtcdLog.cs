@@ -2,23 +2,29 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Etcd;
 
-/// <summary>What is logged of etcd.</summary>
+/// <summary>The log messages of the etcd membership provider.</summary>
 internal static partial class EtcdLog
 {
-    [LoggerMessage(51, LogLevel.Information, "Announced at {Endpoint}.")]
+    [LoggerMessage(51, LogLevel.Information, "Registered this member in etcd at {Endpoint}.")]
     public static partial void Announced(ILogger logger, Uri endpoint);
 
     [LoggerMessage(52, LogLevel.Warning,
-        "{Part} failed at {Endpoint}: {Reason}. The members stay as they are, and it is tried again.")]
-    public static partial void Failed(ILogger logger, string part, Uri endpoint, string reason);
+        "{Operation} failed at etcd endpoint {Endpoint}: {Reason}. This node keeps its current member list and "
+        + "retries. If the failure persists, check that etcd is healthy and reachable.")]
+    public static partial void Failed(ILogger logger, string operation, Uri endpoint, string reason);
 
-    [LoggerMessage(53, LogLevel.Warning, "The entry of {Name} in etcd cannot be read and changes nothing.")]
+    [LoggerMessage(53, LogLevel.Warning,
+        "Ignored the etcd registration of member {Name} because its value is invalid. Delete or correct that etcd key.")]
     public static partial void Unreadable(ILogger logger, string name);
 
-    [LoggerMessage(54, LogLevel.Warning, "This member could not withdraw its entry in etcd, which expires: {Reason}.")]
+    [LoggerMessage(54, LogLevel.Warning,
+        "Could not deregister this member from etcd while leaving: {Reason}. The registration will be removed when "
+        + "its etcd lease expires.")]
     public static partial void NotLeft(ILogger logger, string reason);
 
-    [LoggerMessage(55, LogLevel.Warning, "etcd has not answered yet. This node goes on alone, and keeps trying.")]
+    [LoggerMessage(55, LogLevel.Warning,
+        "etcd did not respond during startup. This node runs as a single-node cluster and keeps retrying. Check that "
+        + "the etcd endpoints are correct and reachable.")]
     public static partial void Alone(ILogger logger);
 
     [LoggerMessage(56, LogLevel.Critical, "{Conflict}")]

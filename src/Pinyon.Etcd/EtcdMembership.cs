@@ -9,24 +9,30 @@ using Pinyon.Observation;
 
 namespace Pinyon.Etcd;
 
-/// <summary>The members that have an entry in etcd. Each keeps its own alive, and all watch them.</summary>
+/// <summary>
+/// A membership provider that discovers cluster members through etcd. Each member registers itself under an etcd lease,
+/// renews that lease, and watches the registrations of all members.
+/// </summary>
 /// <remarks>
-/// It begins with this member alone and never waits for etcd. While etcd cannot be reached, the members stay as they
-/// are.
+/// The member list initially contains only this member, and reading the list never waits for etcd. While etcd is
+/// unreachable, the last known list stays in effect.
 /// </remarks>
 internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
 {
-    // Two loops, each with a connection of its own to one of etcd's members, and with the next one after a failure:
+    // Two loops run in the background. Each has its own connection to an etcd server, and switches to the next endpoint
+    // after a failure:
     //
-    //   announce   ask who has this name → grant a lease → put this member under it → renew it every third of its
-    //              time. When the lease is lost, or the entry is not this member's any more, from the beginning.
-    //   follow     list the members at revision R → watch from R + 1 on. When the watch ends, list again: etcd may have
-    //              dropped revisions in between (compaction), and removals among them.
+    //   register   Check for a name conflict, create an etcd lease, write this member's key under the lease, and renew
+    //              the lease at a third of its time to live. Start over if the lease or the key is lost.
+    //   watch      List the members at revision R, and watch from R + 1. When the watch ends, list again, because etcd
+    //              may have compacted revisions that contained removals.
 
-    /// <summary>How long a start waits for etcd.</summary>
+    /// <summary>How long <see cref="JoinAsync"/> waits for etcd before the node starts without it.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long each of etcd's members may take to hear that this one leaves.</summary>
+    /// <summary>
+    /// The timeout for deregistering this member when it leaves, applied to each etcd endpoint that is tried.
+    /// </summary>
     private static readonly TimeSpan FarewellTime = TimeSpan.FromSeconds(1);
 
     private readonly EtcdEndpoints _endpoints;
@@ -44,16 +50,21 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
     private readonly Task _running;
     private long _lease;
 
-    // It was deleted, or another node of this name, which started at the same moment, wrote its own over it.
+    // True if this member's etcd key was deleted, or was overwritten by another node with the same name that started at
+    // the same time.
     private volatile bool _isEntryLost;
 
-    /// <summary>Begins to announce this member, and to look for others.</summary>
-    /// <param name="self">This member, with the address at which others reach it.</param>
-    /// <param name="options">Where etcd is.</param>
-    /// <param name="probe">Asks members whose entries have disappeared.</param>
-    /// <param name="loggers">Where failures and returns of etcd are logged; null: nowhere.</param>
-    /// <param name="time">The clock; null: the system's.</param>
-    /// <exception cref="ArgumentException">An option that cannot be; the message says why.</exception>
+    /// <summary>
+    /// Creates the provider, and starts registering this member and watching for other members in the background.
+    /// </summary>
+    /// <param name="self">This member, with the address at which other members reach it.</param>
+    /// <param name="options">The etcd endpoints, cluster name, lease time and TLS files.</param>
+    /// <param name="probe">
+    /// Checks directly whether a member is alive after its etcd registration has disappeared.
+    /// </param>
+    /// <param name="loggers">The factory for logging etcd failures and recoveries, or null to disable logging.</param>
+    /// <param name="time">The clock, or null for the system clock.</param>
+    /// <exception cref="ArgumentException">The options are invalid. The message describes the error.</exception>
     public EtcdMembership(
         Member self, EtcdOptions options, IMemberProbe probe, ILoggerFactory? loggers = null, TimeProvider? time = null)
     {
@@ -70,7 +81,8 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         _self = self.Instance != 0 ? self : self with { Instance = DrawInstance() };
         _members = new ListedMembers(_self, probe, _leaseTime, _time);
         _running = Task.WhenAll(
-            RepeatAsync("Announcing this member", AnnounceAsync), RepeatAsync("Watching the members", FollowAsync));
+            RepeatAsync("Registering this member", AnnounceAsync),
+            RepeatAsync("Watching the members", FollowAsync));
     }
 
     /// <inheritdoc/>
@@ -92,7 +104,8 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            // A conflict that shows from now on is logged; one that came just now is this caller's.
+            // Complete the registration task, so that a later name conflict is only logged. If a conflict was detected
+            // just now, awaiting the task throws it to the caller.
             if (!_announced.TrySetResult()) await _announced.Task;
             EtcdLog.Alone(_logger);
         }
@@ -108,7 +121,9 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         if (_lease != 0) await WithdrawAsync();
     }
 
-    /// <summary>Leaves, if <see cref="LeaveAsync"/> was not called.</summary>
+    /// <summary>
+    /// Leaves the cluster unless <see cref="LeaveAsync"/> was already called, and releases the provider's resources.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await LeaveAsync();
@@ -118,7 +133,9 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
 
     private static ulong DrawInstance() => BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(8));
 
-    /// <summary>Tells the first of etcd's members that answers.</summary>
+    /// <summary>
+    /// Marks this member as left in etcd and revokes its etcd lease. Tries each endpoint until one succeeds.
+    /// </summary>
     private async Task WithdrawAsync()
     {
         string reason = "";
@@ -141,17 +158,23 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
 
     private async Task WithdrawAsync(EtcdConnection etcd)
     {
-        // The entry says it first, so that no other member asks this one when its port is closed.
+        // Write the Left state before revoking the lease, so that other members do not probe this member after its port
+        // has closed.
         using var limit = new CancellationTokenSource(FarewellTime, _time);
         ByteString entry = MemberEntries.Write(_self, MemberState.Left);
         await etcd.PutAsync(_entries.KeyOf(_self), entry, _lease, limit.Token);
         await etcd.RevokeAsync(_lease, limit.Token);
     }
 
-    /// <summary>Runs a part again and again until this member ends.</summary>
-    /// <param name="what">Its name in the log.</param>
-    /// <param name="part">Resets the pause when it has what it wants: an etcd that is full or has no leader still
-    /// answers some calls.</param>
+    /// <summary>
+    /// Runs an etcd operation repeatedly until this provider stops, with exponential backoff and the next endpoint for
+    /// each attempt.
+    /// </summary>
+    /// <param name="what">The operation's name, for log messages.</param>
+    /// <param name="part">
+    /// The operation. It must reset the backoff only once it has fully succeeded, because an etcd server that is full
+    /// or has no leader still serves some calls.
+    /// </param>
     private async Task RepeatAsync(string what, Func<EtcdConnection, Backoff, CancellationToken, Task> part)
     {
         var pause = new Backoff((int)_self.Instance);
@@ -194,23 +217,30 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         while (!_isEntryLost && await etcd.RenewAsync(_lease, cancellationToken));
     }
 
-    /// <summary>Another process that has this member's name and answers.</summary>
+    /// <summary>
+    /// Checks for a name conflict. Returns the member that is registered in etcd under this member's name if it is a
+    /// different process and responds to a probe; otherwise returns null.
+    /// </summary>
     private async Task<Member?> FindRivalAsync(EtcdConnection etcd, CancellationToken cancellationToken)
     {
         var (entries, _) = await etcd.ListAsync(_entries.Keys, cancellationToken);
-        return entries.FirstOrDefault(entry => _entries.NameOf(entry.Key) == _self.Name) is { } entry
-            && MemberEntries.Read(_self.Name, entry.Value) is { } known
-            && await _probe.AskAsync(known.Address, cancellationToken) is { } found
-            && found.Name == _self.Name && found.Instance != _self.Instance
-                ? found
-                : null;
+        Wire.KeyValue? sameName = entries.FirstOrDefault(entry => _entries.NameOf(entry.Key) == _self.Name);
+        if (sameName is null) return null;
+        if (MemberEntries.Read(_self.Name, sameName.Value) is not { } registered) return null;
+        if (await _probe.AskAsync(registered.Address, cancellationToken) is not { } responder) return null;
+
+        bool isConflict = responder.Name == _self.Name && responder.Instance != _self.Instance;
+        return isConflict ? responder : null;
     }
 
     private void Stop(NameTakenException conflict)
     {
-        _ = _nameTaken.CancelAsync();   // first: JoinAsync ends with what follows, and its caller may look at it
+        // Signal the name conflict first, because the next statements complete JoinAsync, whose caller may check this
+        // token.
+        _ = _nameTaken.CancelAsync();
         if (!_announced.TrySetException(conflict)) EtcdLog.NameTaken(_logger, conflict.Message);
-        _listed.TrySetResult();   // JoinAsync waits for both
+        // Complete the listing task too, because JoinAsync waits for both the registration and the first listing.
+        _listed.TrySetResult();
         _ended.Cancel();
     }
 

@@ -1,46 +1,67 @@
 namespace Pinyon.Etcd;
 
-/// <summary>Where etcd is, and how members use it.</summary>
+/// <summary>The settings for discovering cluster members through etcd.</summary>
 internal sealed record EtcdOptions
 {
-    /// <summary>The addresses of etcd's members, such as <c>http://10.0.0.5:2379</c>; any one that answers is enough.
+    /// <summary>
+    /// The addresses of the etcd servers, such as <c>http://10.0.0.5:2379</c>. One reachable server is enough.
     /// </summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
     /// <summary>
-    /// The name of the cluster, default <c>pinyon</c>. Clusters with different names share an etcd without seeing each
-    /// other.
+    /// The name of the Pinyon cluster. The default is <c>pinyon</c>. Clusters with different names can share one etcd
+    /// without discovering each other.
     /// </summary>
     public string Cluster { get; init; } = "pinyon";
 
     /// <summary>
-    /// How long etcd keeps a member that is silent, 2 s to 1 h; default 5 s. Lower notices a dead member sooner, at the
-    /// expense of more requests to etcd: one every third of this time from each member.
+    /// The time to live of a member's etcd lease, after which etcd removes a member that has stopped renewing it: 2
+    /// seconds to 1 hour, default 5 seconds. A shorter time detects failed members sooner but increases the load on
+    /// etcd, because each member renews its lease three times per period.
     /// </summary>
     public TimeSpan LeaseTime { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The CA of etcd's certificates, a PEM file; null: those that the machine trusts.</summary>
+    /// <summary>
+    /// The path of a PEM file with the CA certificates that sign etcd's server certificates, or null to use the
+    /// system's trusted CAs.
+    /// </summary>
     public string? AuthorityFile { get; init; }
 
-    /// <summary>The certificate by which etcd knows this client, a PEM file; null: none. All files are read again for
-    /// each connection, so a renewed certificate needs no restart.</summary>
+    /// <summary>
+    /// The path of a PEM file with the client certificate that authenticates this node to etcd, or null for none. All
+    /// certificate files are reloaded for each connection, so renewing a certificate requires no restart.
+    /// </summary>
     public string? CertificateFile { get; init; }
 
-    /// <summary>The private key of <see cref="CertificateFile"/>, a PEM file.</summary>
+    /// <summary>The path of a PEM file with the private key of <see cref="CertificateFile"/>.</summary>
     public string? KeyFile { get; init; }
 
-    /// <summary>Looks for what cannot be, in these options and in the files that they name.</summary>
-    /// <returns>A sentence; null: nothing is wrong.</returns>
-    public string? FindFault() =>
-        Endpoints.Count == 0 ? $"{nameof(Endpoints)} must name one at least."
-        : Endpoints.FirstOrDefault(IsWrong) is { } wrong
-            ? $"{nameof(Endpoints)} takes addresses like http://10.0.0.5:2379, not '{wrong}'."
-        : string.IsNullOrWhiteSpace(Cluster) || Cluster.Contains('/', StringComparison.Ordinal)
-            ? $"{nameof(Cluster)} must have a character, and no slash."
-        : LeaseTime < TimeSpan.FromSeconds(2) || LeaseTime > TimeSpan.FromHours(1)
-            ? $"{nameof(LeaseTime)} must be 2 s to 1 h, and is {LeaseTime}."
-        : CertificateFile is null != KeyFile is null ? "a certificate and its key belong together."
-        : FindFaultOfFiles();
+    /// <summary>Validates the options, and checks that the certificate files that they name can be loaded.</summary>
+    /// <returns>A message that describes the first validation error, or null if the options are valid.</returns>
+    public string? FindFault()
+    {
+        if (Endpoints.Count == 0) return $"{nameof(Endpoints)} must contain at least one address.";
+        if (Endpoints.FirstOrDefault(IsWrong) is { } invalid)
+        {
+            return $"{nameof(Endpoints)} takes addresses like http://10.0.0.5:2379, not '{invalid}'.";
+        }
+
+        if (string.IsNullOrWhiteSpace(Cluster) || Cluster.Contains('/', StringComparison.Ordinal))
+        {
+            return $"{nameof(Cluster)} must not be empty or contain a slash.";
+        }
+
+        if (LeaseTime < TimeSpan.FromSeconds(2) || LeaseTime > TimeSpan.FromHours(1))
+        {
+            return $"{nameof(LeaseTime)} must be 2 s to 1 h, but is {LeaseTime}.";
+        }
+
+        bool hasCertificate = CertificateFile is not null;
+        bool hasKey = KeyFile is not null;
+        if (hasCertificate != hasKey) return "The client certificate and its key must be set together.";
+
+        return FindFaultOfFiles();
+    }
 
     private string? FindFaultOfFiles()
     {

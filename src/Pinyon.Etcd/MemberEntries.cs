@@ -4,19 +4,22 @@ using Google.Protobuf;
 
 namespace Pinyon.Etcd;
 
-/// <summary>How members are written in etcd: a key and a JSON object for each.</summary>
+/// <summary>
+/// Converts between members and their registrations in etcd. Each member has one etcd key, whose value is a JSON
+/// object.
+/// </summary>
 /// <remarks>
 /// <code>
-///   /pinyon/pinyon/members/node1    {"address":"10.0.0.1:7946","instance":"8f3a…","state":"Alive","protocol":1}
+///   /pinyon/pinyon/members/node1    {"address":"10.0.0.1:7946","runId":"8f3a…","state":"Alive","protocol":1}
 /// </code>
-/// A reader skips what it does not know, so that members of different versions understand each other.
+/// Unknown JSON properties are ignored, so members that run different versions can read each other's registrations.
 /// </remarks>
-/// <param name="cluster">The name of the cluster.</param>
+/// <param name="cluster">The name of the cluster, which is part of every key.</param>
 internal sealed class MemberEntries(string cluster)
 {
     private readonly string _prefix = $"/pinyon/{cluster}/members/";
 
-    /// <summary>What the keys of all members begin with.</summary>
+    /// <summary>The prefix of the etcd keys of all members in the cluster.</summary>
     public ByteString Keys => ByteString.CopyFromUtf8(_prefix);
 
     public ByteString KeyOf(Member member) => ByteString.CopyFromUtf8(_prefix + member.Name);
@@ -37,7 +40,8 @@ internal sealed class MemberEntries(string cluster)
             },
             MemberEntryJson.Default.MemberEntry));
 
-    /// <returns>The member; null: the entry is none.</returns>
+    /// <summary>Parses the JSON value of a member's etcd registration.</summary>
+    /// <returns>The member, or null if the value is not a valid registration.</returns>
     public static Member? Read(string name, ByteString value)
     {
         try

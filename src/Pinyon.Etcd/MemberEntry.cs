@@ -1,14 +1,19 @@
 namespace Pinyon.Etcd;
 
-/// <summary>What etcd keeps of a member.</summary>
-/// <remarks>Settable: generated code would give what is missing in JSON no default value otherwise.</remarks>
+/// <summary>The JSON document that describes one member in etcd.</summary>
+/// <remarks>
+/// The properties have setters because, with init-only properties, the generated serializer would not apply the default
+/// values of properties that are missing from the JSON.
+/// </remarks>
 internal sealed class MemberEntry
 {
     public string Address { get; set; } = "";
 
     public int Weight { get; set; } = 1;
 
-    /// <summary>Hexadecimal: a number of JSON may lose digits.</summary>
+    /// <summary>
+    /// The member's 64-bit run ID, as a hexadecimal string because some JSON parsers lose precision in large numbers.
+    /// </summary>
     public string Instance { get; set; } = "0";
 
     public MemberState State { get; set; }

@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace Pinyon.Etcd;
 
-/// <summary>Reads and writes entries without reflection.</summary>
+/// <summary>The source-generated JSON serializer for <see cref="MemberEntry"/>, which avoids reflection.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UseStringEnumConverter = true,
