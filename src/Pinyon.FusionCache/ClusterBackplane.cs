@@ -5,8 +5,13 @@ using ZiggyCreatures.Caching.Fusion.Backplane;
 
 namespace Pinyon.FusionCache;
 
-/// <summary>Sends the notifications of one cache straight to all members.</summary>
-/// <remarks>Publishing fails if a member may have missed one, so that auto-recovery sends it again.</remarks>
+/// <summary>
+/// A FusionCache backplane that broadcasts one cache's notifications directly to all members of the Pinyon cluster.
+/// </summary>
+/// <remarks>
+/// Publishing throws if any member may have missed the notification, so that FusionCache's auto-recovery sends it
+/// again.
+/// </remarks>
 internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpan timeout, TimeProvider time)
     : IFusionCacheBackplane, IDisposable
 {
@@ -47,7 +52,7 @@ internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpa
     }
 
     private Task SendAsync(BackplaneMessage message, CancellationToken token) => _sets?.SendAsync(message, token)
-        ?? throw new InvalidOperationException("The backplane has no channel: subscribe first.");
+        ?? throw new InvalidOperationException("The backplane must be subscribed before it can publish.");
 
     private void Listen(BackplaneSubscriptionOptions options)
     {

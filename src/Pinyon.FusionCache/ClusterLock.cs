@@ -2,14 +2,19 @@ using Pinyon.Peers;
 
 namespace Pinyon.FusionCache;
 
-/// <summary>A lock that this instance holds: an empty entry that expires unless it is renewed.</summary>
+/// <summary>
+/// A distributed lock that this application instance holds. The lock is an empty cache entry that expires unless it is
+/// renewed.
+/// </summary>
 /// <remarks>
-/// Renewal and release name the entry's version, so they never touch the lock of a later holder. Renewals end after a
-/// fixed time, because a factory may hang and a caller may never release.
+/// Renewal and release are conditional on the entry's version, so they never affect the lock of a later holder. Renewal
+/// stops after a maximum lock time, because a factory may hang or a caller may never release the lock.
 /// </remarks>
 internal sealed class ClusterLock
 {
-    /// <summary>How long a lock outlives its holder.</summary>
+    /// <summary>
+    /// The time to live of the lock's cache entry: how long the lock stays held after its holder stops renewing it.
+    /// </summary>
     private static readonly TimeSpan Life = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(1);
@@ -25,11 +30,16 @@ internal sealed class ClusterLock
 
     private ClusterLock(Group group, CacheKey key, ulong version, TimeSpan longest, TimeProvider time)
     {
-        (_group, _key, _version, _end) = (group, key, version, Deadline.After(longest, time));
+        _group = group;
+        _key = key;
+        _version = version;
+        _end = Deadline.After(longest, time);
         lock (_lock) _timer = time.CreateTimer(_ => Tick(), state: null, RenewalInterval, RenewalInterval);
     }
 
-    /// <summary>Takes the lock if it is free. It cannot be cancelled, which could leave the lock without a holder.
+    /// <summary>
+    /// Acquires the distributed lock for <paramref name="key"/>, or returns null if the lock is already held. The call
+    /// cannot be canceled, because cancellation could leave the lock acquired with no holder to release it.
     /// </summary>
     public static async ValueTask<ClusterLock?> TryTakeAsync(
         Group group, CacheKey key, TimeSpan longest, TimeProvider time)
@@ -67,11 +77,11 @@ internal sealed class ClusterLock
         }
         catch (CacheException)
         {
-            // The next tick tries again.
+            // Ignore the failed renewal. The next timer tick retries it.
         }
         catch (ObjectDisposedException)
         {
-            EndRenewals();   // the node has ended
+            EndRenewals(); // The node was disposed, so the lock can no longer be renewed.
         }
     }
 

@@ -5,8 +5,13 @@ using ZiggyCreatures.Caching.Fusion.Locking.Distributed;
 
 namespace Pinyon.FusionCache;
 
-/// <summary>Lets one instance at a time run the factory of a key.</summary>
-/// <remarks>Waiters poll. FusionCache takes its lock in memory first, so an instance has one for a key.</remarks>
+/// <summary>
+/// A FusionCache distributed locker that lets only one application instance at a time run the factory for a key.
+/// </summary>
+/// <remarks>
+/// Waiters poll with exponential backoff. FusionCache acquires its in-memory lock first, so each instance has at most
+/// one waiter per key.
+/// </remarks>
 internal sealed class ClusterLocker(Group group, string prefix, TimeSpan maxLockTime, TimeProvider time)
     : IFusionCacheDistributedLocker
 {
@@ -19,13 +24,14 @@ internal sealed class ClusterLocker(Group group, string prefix, TimeSpan maxLock
         TimeSpan timeout, ILogger? logger, CancellationToken token) =>
         new(TakeAsync(lockName, timeout, token));
 
-    // No thread is blocked without end: after two holders that took all of their time, this one runs its factory.
+    // The synchronous wait is limited to twice the maximum lock time, so that no thread blocks forever. After that
+    // time, the caller runs its factory without the lock.
     object? IFusionCacheDistributedLocker.AcquireLock(
         string cacheName, string cacheInstanceId, string operationId, string key, string lockName,
         TimeSpan timeout, ILogger? logger, CancellationToken token) =>
         BlockingCall.Run(leaving => TakeAsync(lockName, timeout, leaving), 2 * maxLockTime, token);
 
-    // The token is ignored: a caller that was cancelled must release its lock too.
+    // The cancellation token is ignored, because a canceled caller must still release its lock.
     ValueTask IFusionCacheDistributedLocker.ReleaseLockAsync(
         string cacheName, string cacheInstanceId, string operationId, string key, string lockName,
         object? lockObj, ILogger? logger, CancellationToken token) =>

@@ -5,23 +5,35 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon;
 
-/// <summary>Lets FusionCache use the application's own cluster.</summary>
+/// <summary>Extension methods that configure FusionCache to use the application's Pinyon cluster.</summary>
 public static class PinyonFusionCache
 {
     private static readonly TimeSpan DefaultLockTime = TimeSpan.FromSeconds(30);
 
-    /// <summary>Sets the distributed level, the backplane and the distributed locker of a cache.</summary>
-    /// <remarks>The application needs a node (<c>AddPinyon</c>), and the cache needs a serializer.</remarks>
-    /// <param name="builder">The cache. Caches with different names share neither entries nor locks.</param>
+    /// <summary>
+    /// Configures a FusionCache instance to use Pinyon as its distributed cache (L2), backplane and distributed locker.
+    /// </summary>
+    /// <remarks>
+    /// The application must register a node with <c>AddPinyon</c>, and the FusionCache instance needs a serializer.
+    /// </remarks>
+    /// <param name="builder">
+    /// The builder of the FusionCache instance. Caches with different names share neither entries nor locks.
+    /// </param>
     /// <param name="group">
-    /// The group of entries and locks. By default it has one replica: FusionCache keeps the removal of a tag as an
-    /// entry, which must not be lost with one member.
+    /// The name of the Pinyon group that stores the entries and locks. By default the group has one replica, because
+    /// FusionCache stores a tag's invalidation as an entry, which must survive the loss of one member.
     /// </param>
-    /// <param name="node">The key of the node, if the application has several.</param>
+    /// <param name="node">The service key of the Pinyon node, if the application registers several nodes.</param>
     /// <param name="maxLockTime">
-    /// How long a lock is held at most, up to a day; default 30 s. Higher keeps slower factories from running twice, at
-    /// the expense of callers that wait for one that hangs.
+    /// The maximum time for which a distributed lock is held: up to one day, default 30 seconds. A higher value
+    /// prevents slow factories from running twice, but makes callers wait longer when a factory hangs.
     /// </param>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddPinyon();
+    /// builder.Services.AddFusionCache().WithSystemTextJsonSerializer().WithPinyon();
+    /// </code>
+    /// </example>
     public static IFusionCacheBuilder WithPinyon(
         this IFusionCacheBuilder builder, string group = "fusion", string? node = null, TimeSpan? maxLockTime = null)
     {
@@ -37,7 +49,8 @@ public static class PinyonFusionCache
             options.ReplicaCount = 1;
         });
 
-        // Subscribing needs no network. In the background it would leave a moment in which messages are missed.
+        // Subscribe to the backplane synchronously. Subscribing needs no network I/O, and doing it in the background
+        // would leave a short window in which notifications are missed.
         builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
         return builder
             .WithDistributedCache(services => place.CacheOf(services, PrefixOf(builder.CacheName)))
@@ -47,6 +60,9 @@ public static class PinyonFusionCache
                 place.GroupOf(services), $"lock:{PrefixOf(builder.CacheName)}", lockTime, services.Time()));
     }
 
-    /// <summary>Without braces, which would be a hash tag, and without a second colon.</summary>
+    /// <summary>
+    /// Builds a key prefix from a cache or group name. The name is URL-escaped, so it cannot contain braces, which
+    /// would form a hash tag, or a colon, which ends the prefix.
+    /// </summary>
     private static string PrefixOf(string name) => $"/{Uri.EscapeDataString(name)}:";
 }

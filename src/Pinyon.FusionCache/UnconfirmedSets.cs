@@ -2,19 +2,28 @@ using ZiggyCreatures.Caching.Fusion.Backplane;
 
 namespace Pinyon.FusionCache;
 
-/// <summary>Sends notifications, and repeats those of sets until all members have them.</summary>
+/// <summary>
+/// Sends FusionCache backplane notifications, and retries "entry set" notifications every second until all members have
+/// received them.
+/// </summary>
 /// <remarks>
-/// The auto-recovery of FusionCache 2.9.0 repeats removals, but drops the notification of a set when it finds the entry
-/// in the distributed level. Removing a tag and clearing are sets too.
+/// The auto-recovery of FusionCache 2.9.0 retries removals, but drops an "entry set" notification if it finds the entry
+/// in the distributed cache. Removing by tag and clearing the cache are also sent as "entry set" notifications.
 /// </remarks>
 internal sealed class UnconfirmedSets : IDisposable
 {
-    /// <summary>Beyond this a notification is sent once only. It holds 12,000 with keys of 100 characters.</summary>
+    /// <summary>
+    /// The maximum memory for notifications that await a retry, in bytes: about 12,000 notifications with 100-character
+    /// keys. When the limit is reached, new notifications are sent only once.
+    /// </summary>
     public const int MaxBytes = 4 << 20;
 
     private const int BytesBesideKey = 128;
 
-    /// <summary>After so many a round ends.</summary>
+    /// <summary>
+    /// The number of failed sends after which a retry round stops. The next round continues with the remaining
+    /// notifications.
+    /// </summary>
     private const int MostFailures = 100;
 
     private const ConfigureAwaitOptions Quietly =
@@ -38,7 +47,8 @@ internal sealed class UnconfirmedSets : IDisposable
 
     public Task SendAsync(BackplaneMessage message, CancellationToken cancellationToken)
     {
-        // It is noted before it is sent, so that a newer one that is heard in the meantime finds it.
+        // Queue the notification for retry before sending it, so that a newer notification that arrives during the send
+        // can remove it from the queue.
         lock (_lock)
         {
             DropOlder(message);
@@ -49,7 +59,10 @@ internal sealed class UnconfirmedSets : IDisposable
         return SendOnceAsync(message, cancellationToken);
     }
 
-    /// <summary>An older notification of the same key must not follow this one: it could undo a clear.</summary>
+    /// <summary>
+    /// Cancels the retry of any notification for the same key that is older than <paramref name="message"/>. Delivering
+    /// the older notification later could undo a clear.
+    /// </summary>
     public void DropOlder(BackplaneMessage message) => Drop(message.CacheKey!, message.Timestamp - 1);
 
     public void Dispose() => _timer.Dispose();
@@ -78,13 +91,15 @@ internal sealed class UnconfirmedSets : IDisposable
             string[] keys;
             lock (_lock) keys = [.. _latest.Keys];
 
-            // While one member is away all fail, but the others get them. So a round goes on where the last one ended.
+            // While one member is down, every send fails although the other members receive the notification. Each
+            // round therefore resumes where the previous round stopped, so that all notifications get their turn.
             for (int i = 0, failed = 0; i < keys.Length && failed < MostFailures; i++)
             {
                 _turn = (_turn + 1) % keys.Length;
                 if (Find(keys[_turn]) is not { } message) continue;
                 Task sent = SendOnceAsync(message, CancellationToken.None);
-                await sent.ConfigureAwait(Quietly);   // FusionCache has logged the first failure
+                // Ignore errors from the retry, because FusionCache has already logged the first failure.
+                await sent.ConfigureAwait(Quietly);
                 if (!sent.IsCompletedSuccessfully) failed++;
             }
         }
