@@ -5,15 +5,31 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Pinyon.Aspire;
 
-/// <summary>Describes clusters in an AppHost.</summary>
-/// <remarks>They run on loopback. Publishing leaves them out: a deployment needs its own members and secret.</remarks>
+/// <summary>Extension methods that add Pinyon clusters to an Aspire AppHost for local development.</summary>
+/// <remarks>
+/// The clusters run on the loopback interface. They are omitted when the AppHost is published, because a deployment
+/// needs its own member discovery and peer secret.
+/// </remarks>
 public static class PinyonAspire
 {
     private const string Peer = "peer";
 
-    /// <summary>Makes the replicas of a project one cluster, whatever its environment is.</summary>
-    /// <param name="project">A project that calls <c>AddPinyon()</c> and names no members itself.</param>
-    /// <param name="cluster">Projects with the same name here share a cluster, and need the same groups.</param>
+    /// <summary>
+    /// Configures the replicas of a project to form one local Pinyon cluster, regardless of the project's hosting
+    /// environment.
+    /// </summary>
+    /// <param name="project">
+    /// A project that calls <c>AddPinyon()</c> and does not configure its own member discovery.
+    /// </param>
+    /// <param name="cluster">
+    /// The cluster name, or null for the project's name. Projects with the same cluster name join one cluster and must
+    /// define the same groups.
+    /// </param>
+    /// <example>
+    /// <code>
+    /// builder.AddProject&lt;Projects.Shop&gt;("shop").WithReplicas(3).WithPinyon();
+    /// </code>
+    /// </example>
     public static IResourceBuilder<T> WithPinyon<T>(this IResourceBuilder<T> project, string? cluster = null)
         where T : IResourceWithEnvironment
     {
@@ -23,9 +39,14 @@ public static class PinyonAspire
         return project.WithEnvironment("Pinyon__JoinLocal", "true").WithEnvironment("Pinyon__ClusterName", name);
     }
 
-    /// <summary>Has a project join servers as a member that owns nothing, once they are healthy.</summary>
-    /// <param name="project">A project that calls <c>AddPinyon()</c> and names no members itself.</param>
-    /// <param name="servers">What <see cref="AddPinyon"/> returned.</param>
+    /// <summary>
+    /// Configures a project to wait until the Pinyon servers are healthy and then join their cluster as a lite member,
+    /// which stores no slots.
+    /// </summary>
+    /// <param name="project">
+    /// A project that calls <c>AddPinyon()</c> and does not configure its own member discovery.
+    /// </param>
+    /// <param name="servers">The cluster of servers that <see cref="AddPinyon"/> returned.</param>
     public static IResourceBuilder<T> WithPinyon<T>(
         this IResourceBuilder<T> project, IResourceBuilder<PinyonResource> servers)
         where T : IResourceWithEnvironment, IResourceWithWaitSupport
@@ -43,12 +64,19 @@ public static class PinyonAspire
             .WithEnvironment("Pinyon__ClusterName", ClusterOf(project.ApplicationBuilder, servers.Resource.Name));
     }
 
-    /// <summary>Adds a cluster of <c>pinyon-server</c> processes.</summary>
-    /// <param name="builder">The AppHost.</param>
-    /// <param name="name">The name of the first server; the others are <c>NAME-2</c> and so on.</param>
-    /// <param name="groups">The groups of its projects, as the flag <c>--groups</c> takes them.</param>
-    /// <param name="servers">How many servers there are.</param>
-    /// <param name="program">The path of the executable; null: <c>pinyon-server</c> on the PATH.</param>
+    /// <summary>Adds a cluster of <c>pinyon-server</c> processes to the AppHost.</summary>
+    /// <param name="builder">The AppHost's builder.</param>
+    /// <param name="name">
+    /// The resource name of the first server. The other servers are named <c>NAME-2</c>, <c>NAME-3</c> and so on.
+    /// </param>
+    /// <param name="groups">
+    /// The cache groups that the servers host, in the syntax of the <c>--groups</c> flag. They must match the groups of
+    /// the projects that join.
+    /// </param>
+    /// <param name="servers">The number of server processes.</param>
+    /// <param name="program">
+    /// The path of the server executable, or null to find <c>pinyon-server</c> on the PATH.
+    /// </param>
     public static IResourceBuilder<PinyonResource> AddPinyon(
         this IDistributedApplicationBuilder builder,
         [ResourceName] string name,
@@ -82,11 +110,15 @@ public static class PinyonAspire
             .ExcludeFromManifest());
     }
 
-    // Only the first contact passes Aspire's proxy: members advertise the ports at which they listen.
+    // Returns the seed address at which other members join a server. Only this first contact goes through Aspire's
+    // proxy, because members then advertise the ports on which they actually listen.
     private static ReferenceExpression SeedOf(IResourceBuilder<ExecutableResource> server) =>
         ReferenceExpression.Create($"127.0.0.1:{server.GetEndpoint(Peer).Property(EndpointProperty.Port)}");
 
-    /// <summary>A name that no other AppHost on this machine uses.</summary>
+    /// <summary>
+    /// Returns a cluster name that is unique to this AppHost on the machine: <paramref name="name"/> followed by a hash
+    /// of the AppHost's directory.
+    /// </summary>
     private static string ClusterOf(IDistributedApplicationBuilder builder, string name) =>
         $"{name}-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(builder.AppHostDirectory)), 0, 4)}";
 }

@@ -2,7 +2,10 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Pinyon.Aspire;
 
-/// <summary>The first <c>pinyon-server</c> of a cluster, through which other servers and projects join it.</summary>
+/// <summary>
+/// The Aspire resource for a cluster of <c>pinyon-server</c> processes. The resource itself runs the first server,
+/// which the other servers use as their seed.
+/// </summary>
 public sealed class PinyonResource : ExecutableResource
 {
     internal PinyonResource(string name, string program, string directory)
@@ -10,6 +13,6 @@ public sealed class PinyonResource : ExecutableResource
     {
     }
 
-    /// <summary>All servers of the cluster, this one first.</summary>
+    /// <summary>All server processes of the cluster, starting with this resource.</summary>
     internal List<IResourceBuilder<ExecutableResource>> Servers { get; } = [];
 }
