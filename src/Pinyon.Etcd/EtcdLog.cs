@@ -14,7 +14,7 @@ internal static partial class EtcdLog
     public static partial void Failed(ILogger logger, string operation, Uri endpoint, string reason);
 
     [LoggerMessage(53, LogLevel.Warning,
-        "Ignored the etcd registration of member {Name} because its value is invalid. Delete or correct that etcd key.")]
+        "Ignored the etcd registration of member {Name} because its value is invalid. Fix or delete that etcd key.")]
     public static partial void Unreadable(ILogger logger, string name);
 
     [LoggerMessage(54, LogLevel.Warning,

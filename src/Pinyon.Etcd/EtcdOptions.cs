@@ -58,7 +58,7 @@ internal sealed record EtcdOptions
 
         bool hasCertificate = CertificateFile is not null;
         bool hasKey = KeyFile is not null;
-        if (hasCertificate != hasKey) return "The client certificate and its key must be set together.";
+        if (hasCertificate != hasKey) return "the client certificate and its key must be set together.";
 
         return FindFaultOfFiles();
     }

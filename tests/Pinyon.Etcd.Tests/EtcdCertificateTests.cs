@@ -34,7 +34,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
 
         _members.Join("a", OptionsWith(others));
 
-        (await _members.Log.WaitForAsync("Announcing this member failed")).ShouldContain("certificate");
+        (await _members.Log.WaitForAsync("Registering this member failed")).ShouldContain("certificate");
     }
 
     [Fact]
@@ -54,7 +54,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
         _members.Log.IsBroken = isLogBroken;
         _certificates.Write("client", TimeSpan.FromDays(-0.5));
         EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
-        await _members.Log.WaitForAsync("Announcing this member failed");
+        await _members.Log.WaitForAsync("Registering this member failed");
 
         _certificates.Write("client", TimeSpan.FromDays(1));
 

@@ -37,7 +37,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     public async Task Member_WhoseEntryExpired_IsSuspectWhileItAnswersAndGoneAfterwards()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
-        await _etcd.ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946","instance":"7"}""");
+        await _etcd.ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946","runId":"7"}""");
         await ShowsAsync(a, "a", "b");
         Member b = B with { Instance = 7 };
         _members.Live(b);
@@ -75,7 +75,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     [Fact]
     public async Task Name_OfAMemberThatAnswers_IsTaken()
     {
-        await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","instance":"7"}""");
+        await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
         _members.Live(new Member("a", "rival.test:7946") { Instance = 7 });
 
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
@@ -93,7 +93,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         await using CancellationTokenRegistration end = a.NameTaken.Register(() => ended.TrySetResult());
         _members.Live(new Member("a", "rival.test:7946") { Instance = 7 });
 
-        await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","instance":"7"}""");
+        await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
         await ended.Task.WaitAsync(Patience, Cancellation);
         (await _members.Log.WaitForAsync("Another node named 'a' is running")).ShouldContain("rival.test:7946");

@@ -10,7 +10,7 @@ public sealed class MemberEntriesTests
     [InlineData("{}")]
     [InlineData("[1]")]
     [InlineData("""{"address":"nowhere"}""")]
-    [InlineData("""{"address":"b.test:1","instance":"x"}""")]
+    [InlineData("""{"address":"b.test:1","runId":"x"}""")]
     [InlineData("""{"address":"b.test:1","weight":1000}""")]
     [InlineData("""{"address":"b.test:1","state":"Asleep"}""")]
     [InlineData("""{"address":null}""")]

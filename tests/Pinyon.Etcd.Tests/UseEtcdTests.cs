@@ -36,9 +36,9 @@ public sealed class UseEtcdTests
 
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Failures.ShouldBe(
         [
-            "Pinyon:Etcd:Key is not known; there is Endpoints, LeaseTime, AuthorityFile, CertificateFile, KeyFile.",
+            "Pinyon:Etcd:Key is not known; there is Endpoints, LeaseTime, CaCertificateFile, CertificateFile, KeyFile.",
             "Etcd: 'etcd:2379' is not an address like http://10.0.0.5:2379.",
-            "Etcd: LeaseTime must be 2 s to 1 h, and is 00:00:01.",
+            "Etcd: LeaseTime must be 2 s to 1 h, but is 00:00:01.",
         ]);
     }
 

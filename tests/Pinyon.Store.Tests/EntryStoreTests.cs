@@ -27,8 +27,8 @@ public sealed class EntryStoreTests
         string message = Should.Throw<MemoryNotAvailableException>(
             () => new EntryStore(new StoreOptions { BudgetBytes = Budget })).Message;
 
-        message.ShouldStartWith($"BudgetBytes asks for {Budget} bytes");
-        message.ShouldMatch(@"has only \d+ left");
+        message.ShouldStartWith($"BudgetBytes is {Budget} bytes");
+        message.ShouldMatch(@"has only \d+ bytes available");
     }
 
     [Fact]

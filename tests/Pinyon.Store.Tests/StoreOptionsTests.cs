@@ -34,10 +34,10 @@ public sealed class StoreOptionsTests
     [InlineData((1 << 20) / 32 + 1)]
     public void Validate_FloorsThatCannotBe_AreNamed(int floors) =>
         new StoreOptions { BudgetBytes = 1 << 20, Floors = floors, FloorOf = _ => 0 }.Validate()
-            .ShouldHaveSingleItem().ShouldStartWith("Floors");
+            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.Floors));
 
     [Fact]
     public void Validate_FloorsWithoutFloorOf_AreNamed() =>
         new StoreOptions { BudgetBytes = 1 << 20, Floors = 2 }.Validate()
-            .ShouldHaveSingleItem().ShouldStartWith("FloorOf");
+            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.FloorOf));
 }

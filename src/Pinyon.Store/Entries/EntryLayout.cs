@@ -25,7 +25,7 @@ internal static class EntryLayout
     //
     //     extended  u32 value length, u16 key length, u16 0, u32 first segment. Used if the key or value length does
     //               not fit in the header, or the entry continues in segments.
-    //     timer     i64 expiration time, u32 next and u32 previous entry in the wheel bucket. Used if the entry expires.
+    //     timer     i64 expiration time, u32 next and u32 previous entry in wheel bucket. Used if the entry expires.
     //     idle      i64 end of the time to live (0 = never), i64 time to idle. Used if the entry has a time to idle.
     //     flags     u32 caller-defined flags. Omitted if the flags are 0.
     //

@@ -18,7 +18,7 @@ internal sealed unsafe class EntryIndex
     //     hash   [shard bits│ depth bits │ …  32 bits: home bucket … │ 8 bits: tag ]
     //
     //     directory (depth 3)     000  001  010  011  100  101  110  111
-    //                              └─ A ─┘   B    C    └───── D ─────┘     64 bits each: reference, buckets, local depth
+    //                              └─ A ─┘   B    C    └───── D ─────┘   64 bits each: reference, buckets, local depth
     //
     // A full group grows by one bucket, independently of other groups, so the load factor stays high at every index
     // size. A full group of eight buckets is split in two. If its range had only one directory entry, the directory

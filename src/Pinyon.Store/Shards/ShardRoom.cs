@@ -84,8 +84,7 @@ internal sealed class ShardRoom(EntryRegister register, ShardSequence sequence, 
 
     private bool FitsAccounts(Weight growth)
     {
-        IEvictionPolicy policy = register.Policy;
-        bool fitsPolicy = growth.Charged <= 0 || policy.Charged + growth.Charged <= policy.Capacity;
+        bool fitsPolicy = growth.Charged <= 0 || register.Policy.Charged + growth.Charged <= register.Policy.Capacity;
         return fitsPolicy && register.Bytes + growth.Bytes <= register.CapacityBytes;
     }
 

@@ -33,7 +33,7 @@ internal sealed class InProcessPeer(
     {
         try
         {
-            PeerReply reply = await SendAsync(request, timeout, cancellationToken);
+            PeerReply reply = await SendWithTimeoutAsync(request, timeout, cancellationToken);
             _heard = time.GetTimestamp();
             observer?.Replied(reply);
             return reply;
@@ -46,7 +46,7 @@ internal sealed class InProcessPeer(
         }
     }
 
-    private async ValueTask<PeerReply> SendAsync(
+    private async ValueTask<PeerReply> SendWithTimeoutAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();

@@ -249,7 +249,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Long values that others read where they lie",
-            Bound = "1/{SharedParts.LargeShare} of the group's memory",
+            Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
             Time = "Until the reader has them, with its own time limit",
             WhenFull = "The oldest one is no longer kept for its reader, who loses the rest if it is replaced",
             Test = "LongValueTests.Open_AsMuchIsBeingReadAsMayBe_WaitsForNobody",
@@ -257,7 +257,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Long values that are being received",
-            Bound = "1/{SharedParts.LargeShare} of the group's memory",
+            Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
             Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; "
                 + "while others wait {LongWrites.Grace}, "
                 + "and 1 s for each {LongWrites.SlowestRate:bytes} that has come",

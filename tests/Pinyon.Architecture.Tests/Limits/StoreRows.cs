@@ -16,8 +16,8 @@ internal static class StoreRows
         new()
         {
             Resource = "Notifications of sets that a member has missed",
-            Bound = "{UnconfirmedSets.MaxBytes:bytes} for each cache, the latest one of a key",
-            Time = "Until all members answer; tried every {UnconfirmedSets.Interval}",
+            Bound = "{NotificationRetryQueue.MaxBytes:bytes} for each cache, the latest one of a key",
+            Time = "Until all members answer; tried every {NotificationRetryQueue.RetryInterval}",
             WhenFull = "Further ones are not repeated, and that member's old values stay until they expire",
             Test = "UnconfirmedSetsTests.Sets_BeyondTheLimit_AreNotKept",
         },
@@ -25,7 +25,8 @@ internal static class StoreRows
         {
             Resource = "Locks of FusionCache",
             Bound = "One entry each, in the memory of their group",
-            Time = "{ClusterLock.Life} without a renewal; by default {PinyonFusionCache.DefaultLockTime} in all",
+            Time = "{ClusterLock.LockTimeToLive} without a renewal; by default "
+                + "{PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime} in all",
             WhenFull = "A lock may be evicted, and its factory then runs twice",
             Test = "ClusterLockerTests.Lock_ThatIsNeverReleased_IsRenewedUntilItsLimit",
         },

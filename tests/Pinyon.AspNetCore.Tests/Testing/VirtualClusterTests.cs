@@ -119,7 +119,8 @@ public sealed class VirtualClusterTests
             1,
             pinyon => pinyon.Services.AddSingleton(_ => service),
             cluster => new TaskCompletionSource(cluster.Nodes[0].Get<MemoryStream>()).Task,
-            TimeSpan.FromSeconds(9))).Message.ShouldStartWith("The test has not ended after 00:00:09 of virtual time.");
+            TimeSpan.FromSeconds(9))).Message
+            .ShouldStartWith("The test did not complete within 00:00:09 of virtual time.");
 
         service.CanRead.ShouldBeFalse();
     }

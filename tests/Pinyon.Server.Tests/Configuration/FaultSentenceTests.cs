@@ -60,7 +60,7 @@ public sealed class FaultSentenceTests
     [InlineData("--etcd a:1 --etcd-ca /dev/zero", "--etcd-ca names /dev/zero, which exceeds 1MB.")]
     [InlineData(
         "--etcd a:1 --etcd-cert /dev/null",
-        "--etcd cannot be used: a certificate and its key belong together.")]
+        "--etcd cannot be used: the client certificate and its key must be set together.")]
     [InlineData("--cluster a/b", "--cluster takes 1 to 64 characters without a slash, not 'a/b'.")]
     [InlineData("--http-cert a", "--http-cert needs --http-key too.")]
     [InlineData("--http-key a", "--http-key needs --http-cert too.")]
