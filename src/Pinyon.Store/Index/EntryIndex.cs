@@ -79,7 +79,7 @@ internal sealed unsafe class EntryIndex
 
     /// <summary>
     /// Returns the entry for a key, or 0 if there is none. Safe to call without the shard's lock, but the caller must
-    /// then validate the result with <see cref="ShardSequence"/>.
+    /// then validate the result with the sequence lock.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint Find(scoped ReadOnlySpan<byte> key, ulong hash)
