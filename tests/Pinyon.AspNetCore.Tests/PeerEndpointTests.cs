@@ -147,7 +147,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
 
     [Theory]
     [InlineData("127.0.0.1")]
-    [InlineData("::1")]
+    [InlineData("::1", Traits = ["Tier", "integration"])]   // not every machine has IPv6
     public async Task Endpoint_ByDefault_IsOnAllAddressesOfTheMachine(string address)
     {
         Assert.SkipUnless(

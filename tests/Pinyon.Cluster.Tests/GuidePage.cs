@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -32,7 +33,8 @@ internal sealed partial class GuidePage(string name)
     {
         string text = _sections[0] + string.Concat(titles.Select(title => _sections.Single(s => TitleOf(s) == title)));
         bool isApart = await CanUnshareAsync();
-        Assert.SkipWhen(text.Contains("$ etcd ") && !File.Exists("/usr/bin/etcd"), "etcd-server is not installed");
+        Tier.RequireProgram("curl");
+        if (text.Contains("$ etcd ")) Tier.RequireProgram("etcd");
         Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine allows no mounts of one's own.");
         await using FileStream? turn = isApart ? null : await RunScript.TakeTurnAsync();
 

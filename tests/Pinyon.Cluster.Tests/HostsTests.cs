@@ -7,6 +7,7 @@ namespace Pinyon.Cluster.Tests;
 /// </summary>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
+[Trait("Tier", "full")]
 public sealed class HostsTests(ITestOutputHelper output)
 {
     private const string Alone = "hosts";

@@ -40,7 +40,7 @@ public sealed class HttpsTests : IAsyncLifetime
     public async Task Curl_WithTheCa_IsAnswered(params string[] version)
     {
         await using var curl = RunningProcess.Start(
-            "curl", ["-sS", "--cacert", PathOf("ca.pem"), .. version, $"{Address}healthz"]);
+            Tier.RequireProgram("curl"), ["-sS", "--cacert", PathOf("ca.pem"), .. version, $"{Address}healthz"]);
 
         (await curl.ExitAsync(Cancellation)).ShouldBe(0, curl.Output);
 

@@ -3,6 +3,7 @@ using Pinyon.TestKit.Hosts;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>A host that is cut off for a minute. It only waits, so other tests may run beside it.</summary>
+[Trait("Tier", "full")]
 public sealed class LongSplitTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan CutFor = TimeSpan.FromSeconds(70);

@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests;
 
 /// <summary><c>./run.sh</c>, whose ports are always the same: one of them runs at a time on a machine.</summary>
@@ -25,6 +27,7 @@ internal sealed class RunScript : IAsyncDisposable
     /// <param name="alwaysBuilds">Whether it builds even if an earlier test has done so.</param>
     public static async Task<RunScript> StartAsync(string line, bool alwaysBuilds = false)
     {
+        Tier.RequireProgram("curl");
         FileStream turn = await TakeTurnAsync();
         string skip = _isBuilt && !alwaysBuilds ? "1" : "";
 
@@ -63,7 +66,7 @@ internal sealed class RunScript : IAsyncDisposable
         FileStream turn = await LockAsync();
         if (Ports.IsFree(9527) && Ports.IsFree(7946)) return turn;
         await turn.DisposeAsync();
-        Assert.Skip("the ports of ./run.sh are in use on this machine");
+        Tier.Require(isAvailable: false, "The ports of ./run.sh are in use");
         return turn;
     }
 

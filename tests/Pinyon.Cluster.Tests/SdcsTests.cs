@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests;
 
 [Trait("Program", "native")]
@@ -10,7 +12,7 @@ public sealed class SdcsTests(ITestOutputHelper output)
         string script = Path.Combine(AppContext.BaseDirectory, "clients", "sdcs.py");
 
         await using var client = RunningProcess.Start(
-            "python3", [script, .. cluster.Nodes.Select(node => $"{node.Http}")]);
+            Tier.RequireProgram("python3"), [script, .. cluster.Nodes.Select(node => $"{node.Http}")]);
         int exit = await client.ExitAsync(TestContext.Current.CancellationToken);
 
         output.WriteLine(client.Output);

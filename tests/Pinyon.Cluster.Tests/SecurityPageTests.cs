@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>The commands of docs/operations/security.md make files that nodes and clients can use.</summary>
@@ -61,6 +63,8 @@ public sealed class SecurityPageTests : IAsyncDisposable
 
     private async Task<string> RunAsync(string script)
     {
+        Tier.RequireProgram("curl");
+        Tier.RequireProgram("openssl");
         string program = $"pinyon-server() {{ {string.Join(' ', ServerNode.Command)} \"$@\"; }}";
         await using var shell = RunningProcess.Start(
             "env", ["--chdir", _directory.FullName, "bash", "-ec", $"{program}\n{script}"]);

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 
 namespace Pinyon.Cluster.Tests;
 
+[Trait("Tier", "full")]
 public sealed class SlowClientsTests(ITestOutputHelper output)
 {
     private const int Clients = 10_000;

@@ -24,6 +24,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
 
     // Not a link: git on Windows and some archives turn a link into a file that holds its target's name.
     [Fact]
+    [Trait("Tier", "fast")]
     public Task Dockerfile_IsACopyOfTheContainerfile() => Shell.Local.RunAsync("diff Dockerfile deploy/Containerfile");
 
     [Theory]

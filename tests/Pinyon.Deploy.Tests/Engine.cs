@@ -1,4 +1,5 @@
 using Pinyon.Deploy.Tests;
+using Pinyon.TestKit;
 
 [assembly: AssemblyFixture(typeof(Engine))]
 
@@ -29,7 +30,7 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>A shell beside the engine; skips the test if the engine or one of these programs cannot run.</summary>
     internal Task<Shell> EnterAsync(params string[] programs)
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "Podman needs root on Linux.");
+        Tier.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "Podman needs root on Linux.");
         Shell.Needs([
             "podman", "runc", "/usr/lib/podman/aardvark-dns", "iptables", "ip", "gcc", "dpkg-query", .. programs,
         ]);
@@ -51,7 +52,7 @@ public sealed class Engine : IAsyncDisposable
         }
         catch (InvalidOperationException)
         {
-            Assert.Skip($"Podman cannot run here: {_process.Output.ReplaceLineEndings(" ")}");
+            Tier.Require(isAvailable: false, $"Podman cannot run here: {_process.Output.ReplaceLineEndings(" ")}");
         }
 
         int id = _process.Id;

@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Deploy.Tests;
 
 /// <summary>Runs scripts of bash in the root of the repository.</summary>
@@ -16,9 +18,7 @@ internal sealed class Shell(string[] before, string preparation)
     /// <summary>Skips the test unless these programs are installed.</summary>
     public static void Needs(params string[] programs)
     {
-        string[] path = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator);
-        string[] missing = [.. programs.Where(name => !path.Any(folder => File.Exists(Path.Combine(folder, name))))];
-        Assert.SkipWhen(missing.Length > 0, $"Not installed: {string.Join(", ", missing)}");
+        foreach (string program in programs) Tier.RequireProgram(program);
     }
 
     /// <summary>A shell in a container of this one's engine, where the user is root already.</summary>

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Pinyon.TestKit;
 
 namespace Pinyon.Etcd.Tests;
 
@@ -34,7 +35,7 @@ internal sealed class EtcdServer : IAsyncDisposable
     /// <summary>Starts an etcd of several members and waits until all answer.</summary>
     public static async Task<EtcdServer[]> StartAsync(int count, EtcdCertificates? certificates = null)
     {
-        Assert.SkipUnless(File.Exists(Program), "etcd is not installed (Debian: etcd-server, etcd-client)");
+        Tier.RequireProgram(Program);
         EtcdServer[] servers = [.. Enumerable.Range(1, count).Select(i => new EtcdServer($"etcd{i}", certificates))];
         string cluster = string.Join(',', servers.Select(server => $"{server._name}={Address(server._peers)}"));
         await Task.WhenAll(servers.Select(server =>

@@ -3,6 +3,7 @@ using Google.Protobuf;
 namespace Pinyon.Etcd.Tests;
 
 /// <summary>Entries that others wrote, and options that cannot be.</summary>
+[Trait("Tier", "fast")]
 public sealed class MemberEntriesTests
 {
     [Theory]

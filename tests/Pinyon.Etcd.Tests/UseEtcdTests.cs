@@ -29,6 +29,7 @@ public sealed class UseEtcdTests
     }
 
     [Fact]
+    [Trait("Tier", "fast")]
     public async Task Start_WrongSettings_NamesAllOfThem()
     {
         using IHost host = Build(

@@ -3,6 +3,7 @@ using System.Globalization;
 
 namespace Pinyon.Server.Tests;
 
+[Trait("Tier", "integration")]
 public sealed class OpenFileLimitTests
 {
     [Fact]

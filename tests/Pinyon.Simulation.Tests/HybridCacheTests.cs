@@ -1,3 +1,4 @@
+using Pinyon.TestKit;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
@@ -37,13 +38,13 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     [Fact]
     public void Worlds_WithFaults_HaveNoStaleRead()
     {
-        const int Count = 64;
-        var run = new SeedRun(Enumerable.Range(Worlds.FirstHybrid, Count), Count);
+        int count = Tier.Size(usual: 8, full: 64);
+        var run = new SeedRun(Enumerable.Range(Worlds.FirstHybrid, count), count);
 
         run.Start(1);
         run.Wait();
 
         run.Failures.Select(failure => failure.Message).ShouldBeEmpty();
-        run.Done.ShouldBe(Count);
+        run.Done.ShouldBe(count);
     }
 }

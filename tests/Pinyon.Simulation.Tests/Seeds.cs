@@ -1,13 +1,15 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>The seeds that a test runs: <c>PINYON_SEED=n</c> one, <c>PINYON_SEEDS=n</c> that many.</summary>
 internal static class Seeds
 {
-    private const int Usual = 100;
+    private static readonly int Usual = Tier.Size(usual: 4, full: 100);
 
-    private const int Few = 50;
+    private static readonly int Few = Tier.Size(usual: 3, full: 50);
 
-    private const int VeryFew = 25;
+    private static readonly int VeryFew = Tier.Size(usual: 2, full: 25);
 
     /// <summary>Those that the environment names; null = none.</summary>
     public static IEnumerable<int>? Given { get; } = Read("PINYON_SEED") is { } seed ? [seed]

@@ -1,12 +1,13 @@
 using System.Diagnostics;
+using Pinyon.TestKit;
 
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>All promises at once: a thousand seeds, each a minute of a world in which something always fails.</summary>
 public sealed class WorldsTests(ITestOutputHelper output)
 {
-    private const int Usual = 1000;
-    private const int Storms = 100;
+    private static readonly int Usual = Tier.Size(usual: 50, full: 1000);
+    private static readonly int Storms = Tier.Size(usual: 10, full: 100);
 
     [Fact]
     public void Worlds_OfManySeeds_KeepTheirPromises()
@@ -31,6 +32,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
         Simulation.Run(Worlds.Of(seed, kind), seed);
 
     [Fact]
+    [Trait("Tier", "full")]
     public void World_OfEachKind_HasAMinuteAndEnoughOperationsAndFaults()
     {
         foreach (int seed in Enumerable.Range(0, 2 * Worlds.Names.Count()))
@@ -44,6 +46,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Seeds_InAnotherProcess_GiveTheSameTrace()
     {
         string[] command = ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--threads"];

@@ -1,4 +1,5 @@
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests;
 
@@ -16,7 +17,7 @@ public sealed class AdmissionTests
                (64, 1, 0), (300, 1, 0), (2 << 10, 1, 0), (2 << 10, 4, 0), (16 << 10, 2, 0), (2 << 10, 1, 1),
                (2 << 10, 1, 100), (2 << 10, 2, 101),
            }
-           from seed in Enumerable.Range(1, 2)
+           from seed in Enumerable.Range(1, Tier.Size(usual: 1, full: 2))
            select (policy, shape.Kilobytes, shape.Shards, shape.MaxEntries, seed),
     ];
 
@@ -33,7 +34,7 @@ public sealed class AdmissionTests
         using var store = new EntryStore(options, shards);
         List<EntryPin> pins = [];
         long now = 0;
-        for (int phase = 0; phase < 12; phase++)
+        for (int phase = 0; phase < Tier.Size(usual: 3, full: 12); phase++)
         {
             Fill(store, budget, random, ref now);
             for (int i = 0; i < 15; i++)

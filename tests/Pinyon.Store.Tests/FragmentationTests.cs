@@ -11,7 +11,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
     private const long Budget = 64 << 20;
 
     [Theory]
-    [InlineData(40, 120)]
+    [InlineData(40, 120, Traits = ["Tier", "full"])]
     [InlineData(200, 2000)]
     [InlineData(16, 20_000)]
     public void Write_EveryEntryTwiceInOtherSizes_KeepsNineOfTenEntriesInTheBudget(int low, int high)

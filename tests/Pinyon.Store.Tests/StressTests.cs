@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests;
 
@@ -7,10 +8,11 @@ namespace Pinyon.Store.Tests;
 public sealed class StressTests
 {
     private const int Threads = 4;
-    private const int Steps = 60_000;
     private const int Keys = 128;
     private const int MaxLength = 30_000;
     private const int HeadLength = 12;
+
+    private static readonly int Steps = Tier.Size(usual: 15_000, full: 60_000);
 
     [Theory]
     [InlineData(1)]

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.Caching.StackExchangeRedis;
 using Microsoft.Extensions.Options;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 using StackExchange.Redis;
 
@@ -49,6 +50,7 @@ public static class ConformanceTests
         protected override async Task PassAsync(TimeSpan time) => _clock.Advance(time);
     }
 
+    [Trait("Tier", "integration")]
     public sealed class Redis : BufferCacheKit
     {
         private const string Server = "/usr/bin/redis-server";
@@ -70,7 +72,7 @@ public static class ConformanceTests
 
         public override async ValueTask InitializeAsync()
         {
-            Assert.SkipUnless(File.Exists(Server), "redis-server is not installed");
+            Tier.RequireProgram(Server);
             int port = TestKit.Processes.Ports.Next();
             _server = RunningProcess.Start(Server, "--bind", "127.0.0.1", "--port", $"{port}", "--save", "");
             await _server.LineAsync("Ready to accept", Token);

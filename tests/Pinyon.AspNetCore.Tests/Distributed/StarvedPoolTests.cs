@@ -5,6 +5,7 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 /// <summary>The synchronous methods in a process with two pool threads, on the keys of another process.</summary>
 [CollectionDefinition(DisableParallelization = true)]
 [Collection(typeof(StarvedPoolTests))]
+[Trait("Tier", "integration")]
 public sealed class StarvedPoolTests
 {
     [Theory]

@@ -7,6 +7,7 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>The programs of two guides as they stand there, and samples/RateLimiter, each as two processes.</summary>
 [Collection(typeof(StarvedPoolTests))]
+[Trait("Tier", "integration")]
 public sealed class StoreSamplesTests : IAsyncDisposable
 {
     public const string Command = "sample";

@@ -5,6 +5,7 @@ namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>The packages, as a newcomer gets them.</summary>
 [Collection(SamplesTests.Alone)]
+[Trait("Tier", "full")]
 public sealed class PackagesTests(NewApplication application) : IClassFixture<NewApplication>
 {
     public static TheoryData<string> Libraries =>

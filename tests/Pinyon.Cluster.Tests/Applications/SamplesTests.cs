@@ -6,6 +6,7 @@ namespace Pinyon.Cluster.Tests.Applications;
 /// <summary>The applications under samples/, in processes of their own.</summary>
 [CollectionDefinition(Alone, DisableParallelization = true)]
 [Collection(Alone)]
+[Trait("Tier", "full")]
 public sealed class SamplesTests : IDisposable
 {
     public const string Alone = "Applications";

@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests.Dialects;
 
 /// <summary>A node with <c>--interactive</c> in a real terminal of 80 columns, and in broken ones.</summary>
@@ -27,7 +29,7 @@ public sealed class ShellTests
     [Fact]
     public Task Terminal_WhileTheNodeWritesToIt_KeepsTheTypedLineAndIsLeftAsItWas()
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/tmux"), "tmux is not installed");
+        Tier.RequireProgram("tmux");
         return ShouldEndWellAsync(Session);
     }
 

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests.Dialects;
@@ -83,9 +84,10 @@ public sealed class SpringcacheTests(DialectCluster nodes)
         (await nodes.AskAllAsync("POST /setpeer", form)).ShouldBe(new HttpAnswer(status, $"{text}\n"));
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task OriginalFlags_OnHostsOfTheirOwn_FormAClusterAndWarn()
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/etcd"), "etcd is not installed (Debian: etcd-server)");
+        Tier.RequireProgram("etcd");
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         using var network = HostNetwork.Create(2);
         (Host one, Host two) = (network.Hosts[0], network.Hosts[1]);

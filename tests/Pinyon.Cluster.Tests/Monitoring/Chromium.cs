@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Deque.AxeCore.Playwright;
 using Microsoft.Playwright;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 
@@ -26,7 +27,7 @@ public sealed class Chromium : IAsyncDisposable
 
     public async Task<IPage> OpenAsync(string url, float scale = 1)
     {
-        string program = Tool.Find("chromium");
+        string program = Tier.RequireProgram("chromium");
         Assertions.SetDefaultExpectTimeout(Patience);
         _playwright ??= await Playwright.CreateAsync();
         _browser ??= await _playwright.Chromium.LaunchAsync(

@@ -20,6 +20,7 @@ public sealed class DashboardTests(Chromium chromium)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Page_WithHostileText_ShowsItAsTextOnEveryScreen()
     {
         string hostile = $"<img src=x onerror=alert(1)>\"&#+/../松{new string('w', 100)}";
@@ -53,6 +54,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Program", "native")]
+    [Trait("Tier", "full")]
     public async Task Page_OfANodeWithTokens_AsksForOneAndRemovesWithTheRightToWrite()
     {
         string file = Path.GetTempFileName();

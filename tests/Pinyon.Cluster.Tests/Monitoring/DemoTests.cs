@@ -17,6 +17,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothing()
     {
         await chromium.OpenAsync("about:blank");

@@ -39,6 +39,7 @@ public sealed class HealthTests
     }
 
     [Fact]
+    [Trait("Tier", "fast")]
     public async Task Check_OfAnApplication_FollowsTheLifeOfItsNode()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck());
@@ -54,6 +55,7 @@ public sealed class HealthTests
     }
 
     [Fact]
+    [Trait("Tier", "fast")]
     public async Task Check_WithALostMember_IsDegradedAndReady()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck().Configure(options =>

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 
@@ -32,13 +33,16 @@ public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes
             .ShouldBeSubsetOf(Enum.GetNames<CacheFailure>().Select(JsonNamingPolicy.SnakeCaseLower.ConvertName));
 
     [Fact]
+    [Trait("Tier", "full")]
     public Task Alerts_ByPromtool_FireOnlyInTrouble() => Tool.RunAsync(
         "promtool", "test", "rules", $"{RunScript.Root}/tests/Pinyon.Cluster.Tests/Monitoring/alert-cases.yaml");
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Scrape_ByPromtool_IsFaultless() => await CheckAsync(await ScrapeAsync(), "metrics <");
 
     [Fact]
+    [Trait("Tier", "full")]
     public Task Panels_ByPromtool_HaveValidQueries()
     {
         var rules = JsonNode.Parse(TextOf("grafana.json").Replace("$__rate_interval", "1m"))!["panels"]!.AsArray()
@@ -54,7 +58,7 @@ public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes
         try
         {
             await File.WriteAllTextAsync(file, text, TestContext.Current.CancellationToken);
-            await Tool.RunAsync("sh", "-c", $"\"$0\" check {kind} \"$1\"", Tool.Find("promtool"), file);
+            await Tool.RunAsync("sh", "-c", $"\"$0\" check {kind} \"$1\"", Tier.RequireProgram("promtool"), file);
         }
         finally
         {

@@ -1,21 +1,14 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests.Monitoring;
 
-/// <summary>Programs that test.sh installs where it can.</summary>
+/// <summary>Runs and polls the programs that tests/setup.sh installs.</summary>
 internal static class Tool
 {
-    /// <summary>The program's path; skips the test if there is none.</summary>
-    public static string Find(string name)
-    {
-        string? path = Environment.GetEnvironmentVariable("PATH")!.Split(':')
-            .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
-        Assert.SkipWhen(path is null, $"{name} is not installed");
-        return path!;
-    }
-
     /// <summary>Runs a program, which has to succeed, and returns its output.</summary>
     public static async Task<string> RunAsync(string name, params string[] arguments)
     {
-        await using var process = RunningProcess.Start(Find(name), arguments);
+        await using var process = RunningProcess.Start(Tier.RequireProgram(name), arguments);
         (await process.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, process.Output);
         return process.Output;
     }

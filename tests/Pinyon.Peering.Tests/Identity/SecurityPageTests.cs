@@ -1,8 +1,10 @@
 using System.Diagnostics;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
 /// <summary>The commands of docs/operations/security.md, each as it stands.</summary>
+[Trait("Tier", "integration")]
 public sealed class SecurityPageTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -10,7 +12,7 @@ public sealed class SecurityPageTests
     [Fact]
     public async Task Commands_InTheirOrder_MakeFilesThatMembersCanUse()
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/openssl"), "openssl is missing.");
+        Tier.RequireProgram("openssl");
         DirectoryInfo directory = Directory.CreateTempSubdirectory("pinyon");
         try
         {

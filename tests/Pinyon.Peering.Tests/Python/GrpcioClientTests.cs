@@ -7,6 +7,7 @@ using Pinyon.Peers;
 namespace Pinyon.Peering.Tests.Python;
 
 /// <summary>A client in another language, generated from the .proto file, can ask a member.</summary>
+[Trait("Tier", "integration")]
 public sealed class GrpcioClientTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using Pinyon.Peers.Budget;
 namespace Pinyon.Peering.Tests.Python;
 
 /// <summary>A member that is written in another language, asked by ours.</summary>
+[Trait("Tier", "integration")]
 public sealed class GrpcioServerTests : IAsyncLifetime
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Python;
 
@@ -15,9 +16,7 @@ internal sealed class PythonProcess : IDisposable
     /// <summary>Starts a script, or skips the test where Python or its gRPC packages are missing.</summary>
     public static PythonProcess Start(string script, params string[] arguments)
     {
-        Assert.SkipWhen(
-            Interpreter.Value is null,
-            "python3-grpcio is missing: install the Debian packages python3-grpcio and python3-grpc-tools.");
+        Tier.Require(Interpreter.Value is not null, "python3-grpcio or python3-grpc-tools is not installed");
         return new PythonProcess(Run(Interpreter.Value!, [InOutput("Python", script), .. arguments]));
     }
 

@@ -11,6 +11,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.Server.Tests.Loaders;
 
 /// <summary>The same promises with real SQLite, PostgreSQL and MariaDB.</summary>
+[Trait("Tier", "integration")]
 public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassFixture<SqlLoaderTests.Databases>
 {
     private const string ByKey = "SELECT v FROM t WHERE k = @key";

@@ -5,10 +5,9 @@ using Pinyon.Store.Eviction;
 namespace Pinyon.Store.Tests.Eviction;
 
 /// <summary>Exactly as many misses as independent implementations had on recorded requests.</summary>
+[Trait("Tier", "full")]
 public sealed class GoldenMissesTests
 {
-    private const string NoTraces = "the traces (shared/traces beside the repository) are not here";
-
     [Theory]
     [InlineData("oltp", 1869, 533492)]
     [InlineData("cpio", 49, 102730)]
@@ -123,7 +122,6 @@ public sealed class GoldenMissesTests
 
     private static int Misses(string trace, int size, Func<PolicyEntries, IEvictionPolicy> make)
     {
-        Assert.SkipWhen(TraceFolder.Path is null, NoTraces);
         Trace requests = TraceFolder.Trace(trace);
         using var cache = new PolicyCache(size, requests.Unique, seed: 0, make);
         int misses = 0;

@@ -11,9 +11,9 @@ public sealed class OptimumTests
     [InlineData("web12", 1376, 19082)]
     [InlineData("oltp", 1000, 423990)]
     [InlineData("scarab", 2584, 580849)]
+    [Trait("Tier", "full")]
     public void Misses_EntriesOfOneSize_IsBeladys(string trace, int size, int misses)
     {
-        Assert.SkipWhen(TraceFolder.Path is null, "the traces (shared/traces beside the repository) are not here");
         Trace requests = TraceFolder.Trace(trace) with { Sizes = null };
 
         Optimum.Misses(requests, EntryCharge.Budget(requests, size)).ShouldBe(misses);

@@ -2,6 +2,7 @@ using Pinyon.HitRates.Caches;
 using Pinyon.HitRates.Streams;
 using Pinyon.HitRates.Traces;
 using Pinyon.Store.Eviction;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Eviction;
 
@@ -79,7 +80,7 @@ public sealed class WTinyLfuPolicyTests
         // A full shard reports most hits between a write and its victim: the window has to shrink then too. LRU forgets
         // each of the hot keys before it is requested again. Which keys the shadows see depends on the hash, which no
         // two processes share; a shard of this size is shadowed whole, so every set of keys must do.
-        int[] hits = [.. Enumerable.Range(0, 20).Select(HitsAfterAScan)];
+        int[] hits = [.. Enumerable.Range(0, Tier.Size(usual: 2, full: 20)).Select(HitsAfterAScan)];
 
         hits.ShouldAllBe(count => count > LastHot / 2, string.Join(", ", hits));
     }

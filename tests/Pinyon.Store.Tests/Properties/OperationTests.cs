@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Properties;
 
@@ -25,7 +26,7 @@ public sealed class OperationTests
     {
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = policy };
         Prop.ForAll(StoreOperationsArbitrary.Make(), operations => Run(options, shards, operations))
-            .Check(Config.QuickThrowOnFailure.WithMaxTest(60));
+            .Check(Config.QuickThrowOnFailure.WithMaxTest(Tier.Size(usual: 12, full: 60)));
     }
 
     private static void Run(StoreOptions options, int shards, StoreOperation[] operations)

@@ -6,10 +6,9 @@ using Pinyon.Store.Tests.Eviction;
 namespace Pinyon.Store.Tests.References;
 
 /// <summary>The caches that policies are compared with miss as often as independent implementations.</summary>
+[Trait("Tier", "full")]
 public sealed class ReferenceCachesTests
 {
-    private const string NoTraces = "the traces (shared/traces beside the repository) are not here";
-
     [Theory]
     [InlineData("oltp", 1000, 0.6518)]
     [InlineData("oltp", 5000, 0.4720)]
@@ -36,7 +35,6 @@ public sealed class ReferenceCachesTests
 
     private static double MissRatio(string name, Func<int, ITracedCache> make)
     {
-        Assert.SkipWhen(TraceFolder.Path is null, NoTraces);
         Trace trace = TraceFolder.Trace(name);
         using ITracedCache cache = make(trace.Unique);
         int misses = trace.Keys.Index().Count(request => !cache.Ask(request.Item, request.Index));

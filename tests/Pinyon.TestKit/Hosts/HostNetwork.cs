@@ -40,10 +40,10 @@ internal sealed class HostNetwork : IDisposable
             network?.Dispose();
             if (fault is UnauthorizedAccessException)
             {
-                Assert.Skip("Only root may make network namespaces: run the tests under 'unshare -rn'.");
+                Tier.Require(isAvailable: false, "Network namespaces need root or 'unshare -rn'");
             }
 
-            if (fault is Win32Exception) Assert.Skip("The tools 'ip' and 'nsenter' are not installed.");
+            if (fault is Win32Exception) Tier.Require(isAvailable: false, "ip or nsenter is not installed");
             throw;
         }
     }

@@ -36,7 +36,7 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     public RunningProcess Process => _process ?? throw new InvalidOperationException("Not started.");
 
     /// <summary>What starts a node: the program that the build put beside this test, or the one that PINYON_PROGRAM
-    /// names. That is how <c>./test.sh native</c> tests the native executable.</summary>
+    /// names. That is how <c>./test.sh all</c> tests the native executable.</summary>
     public static IReadOnlyList<string> Command { get; } =
         Environment.GetEnvironmentVariable("PINYON_PROGRAM") is { Length: > 0 } program
             ? [program]

@@ -66,7 +66,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
             "mariadb" => (File.Exists(MariaDb), MariaDbScript, "ready for connections"),
             _ => (File.Exists("/usr/bin/sqlite3"), "sqlite3 db <table.sql; echo ready; exec sleep 1h", "ready"),
         };
-        Assert.SkipUnless(isInstalled, $"{kind} is not installed; ./test.sh installs its Debian packages");
+        Tier.Require(isInstalled, $"{kind} is not installed");
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await File.WriteAllTextAsync(Path.Combine(_directory, "table.sql"), Table + "\n", cancellation);
 

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Cluster;
 
@@ -222,7 +223,7 @@ public sealed class ViewPublisherTests
     public void AThousandJoinsAndLeaves_LeaveNothingBehind() => PublisherWorld.Run(async world =>
     {
         List<WeakReference> views = [];
-        for (int round = 0; round < 1000; round++)
+        for (int round = 0; round < Tier.Size(usual: 150, full: 1000); round++)
         {
             var joiner = new Member($"joiner-{round % 70}", "d.test:7946") { Instance = (ulong)round };
             await world.SetAsync([.. PublisherWorld.MembersOf("abc"), joiner]);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.Routing;
 using Pinyon.Store;
+using Pinyon.TestKit;
 using Pinyon.Versions;
 
 namespace Pinyon.Tests.Entries;
@@ -82,7 +83,7 @@ public sealed class EntrySweepTests : IDisposable
     public async Task Floors_RaisedWhileAPassBegins_AreNotForgottenByIt()
     {
         SlotSet all = SlotSet.All;
-        for (int round = 0; round < 500; round++)
+        for (int round = 0; round < Tier.Size(usual: 50, full: 500); round++)
         {
             Write("plain", 10);
             ulong version = _clock.Next();

@@ -23,8 +23,8 @@ public sealed class SlotTableOrderTests(ITestOutputHelper output)
 
             int there = Math.Min(count, Ranks + 1);
             order[..there].Distinct().Count().ShouldBe(there);
-            order[..there].ShouldAllBe(number => number >= 0 && number < count);
-            order[there..].ShouldAllBe(number => number == SlotTable.None);
+            Assert.All(order[..there], number => number.ShouldBeInRange(0, count - 1));
+            Assert.All(order[there..], number => number.ShouldBe(SlotTable.None));
         }
     }
 
@@ -50,7 +50,7 @@ public sealed class SlotTableOrderTests(ITestOutputHelper output)
         {
             for (int rank = 0; rank <= Ranks; rank++)
             {
-                NameAt(other, slot, rank).ShouldBe(NameAt(one, slot, rank), $"slot {slot}, rank {rank}, seed {seed}");
+                if (NameAt(other, slot, rank) != NameAt(one, slot, rank)) Assert.Fail($"slot {slot}, rank {rank}");
             }
         }
     }

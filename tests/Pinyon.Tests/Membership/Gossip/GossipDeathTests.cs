@@ -7,8 +7,8 @@ public sealed class GossipDeathTests(ITestOutputHelper output)
     [Theory]
     [InlineData(3, 40, 6_800)]
     [InlineData(10, 40, 6_800)]
-    [InlineData(50, 10, 12_000)]
-    [InlineData(100, 15, 11_600)]
+    [InlineData(50, 10, 12_000, Traits = ["Tier", "full"])]
+    [InlineData(100, 15, 11_600, Traits = ["Tier", "full"])]
     public void Kill_OneOfMany_IsKnownToAllAsSoonAsWithMemberlist(int count, int seeds, int limit)
     {
         List<long> times = [];

@@ -1,4 +1,5 @@
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
@@ -13,7 +14,7 @@ public sealed class GossipFaultsTests
     [Fact]
     public void Members_AmongAllFaults_KeepTheRulesAndAgreeInTheEnd()
     {
-        for (int seed = 0; seed < Seeds; seed++)
+        for (int seed = 0; seed < Tier.Size(usual: Seeds / 5, full: Seeds); seed++)
         {
             var world = new GossipWorld(seed);
             world.StartMany(Count);

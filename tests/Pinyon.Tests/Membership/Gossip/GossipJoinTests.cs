@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Tests.Membership.Gossip;
 
 public sealed class GossipJoinTests(ITestOutputHelper output)
@@ -23,14 +25,15 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
     {
         var world = new GossipWorld(1) { Reads = false };
         SimulatedMember first = world.Start("n0");
-        for (int i = 1; i < 1_000; i++) world.Start($"n{i}", first.Address);
+        int members = Tier.Size(usual: 100, full: 1_000);
+        for (int i = 1; i < members; i++) world.Start($"n{i}", first.Address);
 
         long took = world.RunUntil(() => world.Agree(), 30_000);
         world.Run(10_000);
         world.Reads = true;
         long before = world.Bytes;
         world.Run(20_000);
-        long each = (world.Bytes - before) / 20 / 1_000;
+        long each = (world.Bytes - before) / 20 / members;
 
         output.WriteLine($"joined after {took} ms, then {each} bytes a second and member");
         took.ShouldBeLessThan(30_000);

@@ -1,4 +1,5 @@
 using Pinyon.Membership.Gossip;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
@@ -97,7 +98,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
         world.StartMany(50);
         SimulatedMember[] healthy = [.. world.Running.Skip(8)];
         int died = 0;
-        for (int i = 0; i < 10; i++)
+        for (int i = 0; i < Tier.Size(usual: 2, full: 10); i++)
         {
             foreach (SimulatedMember stalling in world.Running.Take(8)) world.Freeze(stalling, 16_000);
             for (int second = 0; second < 20; second++)

@@ -1,0 +1,87 @@
+using Pinyon.HitRates.Caches;
+using Pinyon.HitRates.Runs;
+using Pinyon.HitRates.Streams;
+using Pinyon.HitRates.Traces;
+using Pinyon.Store.Eviction;
+
+namespace Pinyon.Store.Tests.Eviction;
+
+/// <summary>
+/// Checks the policies on generated requests, so that they are protected without the recorded traces of
+/// <see cref="GoldenMissesTests"/>. <see cref="Streams.StreamsTests"/> does the same for the default policy.
+/// </summary>
+public sealed class GeneratedWorkloadTests
+{
+    private const int Capacity = 200;
+
+    public static TheoryData<string> Workloads => ["phase-popular", "phase-mixed", "scan-twice", "scan-bursts"];
+
+    [Theory]
+    [MemberData(nameof(Workloads))]
+    public void Lru_Workload_MissesAsOftenAsAPlainList(string workload)
+    {
+        Trace trace = Generate(workload);
+        List<uint> oldestFirst = [];
+        int expected = 0;
+        foreach (uint key in trace.Keys)
+        {
+            if (!oldestFirst.Remove(key)) expected++;
+            oldestFirst.Add(key);
+            if (oldestFirst.Count > Capacity) oldestFirst.RemoveAt(0);
+        }
+
+        CountMisses(trace, entries => new LruPolicy(entries) { Capacity = Capacity }).ShouldBe(expected);
+    }
+
+    [Theory]
+    [MemberData(nameof(Workloads))]
+    public void S3Fifo_Workload_MissesAsOftenAsThePublishedAlgorithm(string workload)
+    {
+        Trace trace = Generate(workload);
+        foreach (int threshold in (int[])[1, 2])
+        {
+            var model = new S3FifoModel(Capacity, threshold);
+            int expected = trace.Keys.Count(key => !model.Request(key));
+
+            CountMisses(trace, entries => new S3FifoPolicy(entries, Capacity, Capacity, threshold)).ShouldBe(expected);
+        }
+    }
+
+    // These counts were recorded from a revision that matched the independent results on all recorded traces.
+    [Theory]
+    [InlineData("phase-popular", 0, 1)]
+    [InlineData("phase-popular", 100, 1)]
+    [InlineData("phase-popular", 1000, 1)]
+    [InlineData("scan-bursts", 0, 1)]
+    [InlineData("scan-bursts", 100, 1)]
+    [InlineData("scan-twice", 100, 1)]
+    public void Midpoint_Workload_MissesAsOftenAsRecorded(string workload, int promotionDelay, int expected)
+    {
+        var settings = new MidpointSettings { PromotionMilliseconds = promotionDelay, MovesWhileFilling = true };
+
+        CountMisses(Generate(workload), entries => new MidpointLruPolicy(entries, Capacity, Capacity, settings))
+            .ShouldBe(expected);
+    }
+
+    [Theory]
+    [InlineData("phase-mixed")]
+    [InlineData("scan-bursts")]
+    public void WTinyLfu_SkewedWorkload_ClosesMuchOfTheGapBetweenLruAndTheOptimum(string workload)
+    {
+        Trace trace = Generate(workload);
+        long optimum = Optimum.Misses(trace, EntryCharge.Budget(trace, Capacity));
+        int lru = CountMisses(trace, entries => new LruPolicy(entries) { Capacity = Capacity });
+
+        int misses = CountMisses(trace, entries => new WTinyLfuPolicy(entries, Capacity, Capacity));
+
+        ((double)(lru - misses) / (lru - optimum)).ShouldBeInRange(0.3, 1);
+    }
+
+    private static Trace Generate(string workload) => StreamKinds.Make(workload, Capacity, seed: 1);
+
+    private static int CountMisses(Trace trace, Func<PolicyEntries, IEvictionPolicy> createPolicy)
+    {
+        using var cache = new PolicyCache(Capacity, trace.Unique, seed: 0, createPolicy);
+        return trace.Keys.Index().Count(request => !cache.Ask(request.Item, request.Index));
+    }
+}

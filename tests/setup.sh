@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Installs the programs that the slower test tiers need, on Debian or Ubuntu. Starts no system service.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+readonly tools=$PWD/artifacts/test-tools policy=/usr/sbin/policy-rc.d
+
+usage() {
+    cat <<'TEXT'
+Usage: tests/setup.sh [integration | all]
+
+  integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
+  all          also Chromium, Podman, a C compiler, promtool, Helm, Compose and
+               the Kubernetes API server; the last three need micromamba
+
+Missing Debian packages are installed as root, with sudo if necessary. Other
+programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
+TEXT
+}
+
+as_root() {
+    if ((EUID == 0)); then "$@"; else sudo "$@"; fi
+}
+
+# Debian starts a server when its package is installed, unless a policy script forbids it, and again at every boot.
+# The tests start their own servers on free ports.
+install_packages() {
+    local package missing=()
+    for package in "$@"; do
+        [[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] || missing+=("$package")
+    done
+    ((${#missing[@]} > 0)) || return 0
+
+    if [[ -e $policy ]]; then
+        as_root mv "$policy" "$policy.before-pinyon"
+    fi
+    trap restore_policy EXIT
+    printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null
+    as_root chmod +x "$policy"
+
+    echo "Installing ${missing[*]}"
+    as_root apt-get update -qq
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends "${missing[@]}" </dev/null
+    for package in "${missing[@]}"; do
+        if [[ $package =~ ^(etcd-server|redis-server|postgresql)$ && -d /run/systemd/system ]]; then
+            as_root systemctl disable "${package/etcd-server/etcd}"
+        fi
+    done
+}
+
+restore_policy() {
+    as_root rm -f "$policy"
+    if [[ -e $policy.before-pinyon ]]; then
+        as_root mv "$policy.before-pinyon" "$policy"
+    fi
+}
+
+# Older releases ship promtool only in the package of the Prometheus server, so the package is unpacked.
+unpack_promtool() {
+    [[ ! -x $tools/bin/promtool ]] || return 0
+    mkdir -p "$tools/prometheus" "$tools/bin"
+    (cd "$tools/prometheus" && { apt-get download promtool || apt-get download prometheus; } && dpkg-deb -x ./*.deb .)
+    ln -sf "$tools/prometheus/usr/bin/promtool" "$tools/bin/"
+}
+
+# Debian has neither Helm nor a current Compose.
+install_deployment_tools() {
+    if [[ ! -x $tools/deploy/bin/helm ]]; then
+        if ! command -v micromamba >/dev/null; then
+            echo "micromamba is missing. Install it, or put Helm, Compose and the Kubernetes programs in PATH." >&2
+            return 1
+        fi
+        micromamba create --yes --quiet --prefix "$tools/deploy" --channel conda-forge docker-cli=28.3.1 \
+            docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 kubernetes-server=1.34.3 </dev/null
+    fi
+}
+
+packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
+    sqlite3 postgresql mariadb-server-core mariadb-client-core)
+case ${1-integration} in
+    integration) install_packages "${packages[@]}" ;;
+    all)
+        install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
+            iptables systemd
+        unpack_promtool
+        install_deployment_tools
+        ;;
+    -h | --help) usage ;;
+    *) usage >&2 && exit 2 ;;
+esac
