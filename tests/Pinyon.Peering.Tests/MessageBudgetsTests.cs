@@ -92,8 +92,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         PeerReply[] replies = await Task.WhenAll(
             Keys(40).Select(key => peer.AskAsync(Get(key), Long, Token).AsTask()));
 
-        replies.ShouldAllBe(reply =>
-            reply.Results.SelectMany(static result => result.Value.ToArray()).SequenceEqual(value));
+        foreach (PeerReply reply in replies)
+        {
+            using var received = new MemoryStream();
+            foreach (PeerResult result in reply.Results) received.Write(result.Value.ToArray());
+            received.ToArray().AsSpan().SequenceEqual(value).ShouldBeTrue();
+        }
+
         foreach (MessageBudget room in new[]
         {
             _transport.Budgets.RequestsSent, Owners.RequestsTaken, _transport.Budgets.RepliesTaken,

@@ -39,6 +39,7 @@ public sealed class RealThreadsTests
     [Theory]
     [InlineData(10, 300)]
     [InlineData(300_000, 10)]
+    [Trait("Tier", "integration")]
     public async Task Reads_WhileTheOriginChangesAndIsInvalidated_AreNeverStale(int length, int changes)
     {
         await using var apps = new Instances(1, 1, 0);

@@ -1,5 +1,6 @@
 using Pinyon.Peering.Frames;
 using Pinyon.Peers;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Frames;
 
@@ -49,7 +50,7 @@ public sealed class DamagedMessageTests
     public void Read_Damaged_NeverThrowsNorTakesMuchMemory()
     {
         var random = new Random(Seed);
-        for (int i = 0; i < 40_000; i++)
+        for (int i = 0; i < Tier.Size(usual: 8_000, full: 40_000); i++)
         {
             bool isRequest = i % 2 == 0;
             byte[] good = isRequest

@@ -49,12 +49,12 @@ public sealed class GeneratedWorkloadTests
 
     // These counts were recorded from a revision that matched the independent results on all recorded traces.
     [Theory]
-    [InlineData("phase-popular", 0, 1)]
-    [InlineData("phase-popular", 100, 1)]
-    [InlineData("phase-popular", 1000, 1)]
-    [InlineData("scan-bursts", 0, 1)]
-    [InlineData("scan-bursts", 100, 1)]
-    [InlineData("scan-twice", 100, 1)]
+    [InlineData("phase-popular", 0, 27717)]
+    [InlineData("phase-popular", 100, 28671)]
+    [InlineData("phase-popular", 1000, 45541)]
+    [InlineData("scan-bursts", 0, 7266)]
+    [InlineData("scan-bursts", 100, 7264)]
+    [InlineData("scan-twice", 100, 6639)]
     public void Midpoint_Workload_MissesAsOftenAsRecorded(string workload, int promotionDelay, int expected)
     {
         var settings = new MidpointSettings { PromotionMilliseconds = promotionDelay, MovesWhileFilling = true };

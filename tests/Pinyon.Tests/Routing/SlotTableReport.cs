@@ -3,6 +3,7 @@ using Pinyon.Routing;
 namespace Pinyon.Tests.Routing;
 
 /// <summary>Prints and checks the figures of docs/internals/routing.md.</summary>
+[Trait("Tier", "full")]
 public sealed class SlotTableReport(ITestOutputHelper output)
 {
     private const double MostMaxOverMean = 1.10;
