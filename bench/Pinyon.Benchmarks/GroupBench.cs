@@ -22,7 +22,7 @@ internal static class GroupBench
             Transport = transport,
             MemoryBytes = 256L << 20,
         });
-        Group group = node.Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         string[] texts = [.. Enumerable.Range(0, Count).Select(i => $"product:{i:D8}:page")];
         CacheKey[] keys = [.. texts.Select(text => new CacheKey(text))];
         var value = new CacheValue(new byte[ValueLength]);
@@ -34,7 +34,7 @@ internal static class GroupBench
         var textGets = new Samples();
         var sets = new Samples();
         var gate = new Samples();
-        var passes = new SlotGate();
+        var passes = new SlotWriteBarrier();
         for (int i = 0; i < Rounds; i++)
         {
             gets.Measure(Draws, () => Get(group, keys, drawn));
@@ -55,17 +55,17 @@ internal static class GroupBench
         gate.Print("of that, the slot's gate while no slot moves");
     }
 
-    private static void Get(Group group, CacheKey[] keys, ReadOnlySpan<int> drawn)
+    private static void Get(CacheGroup group, CacheKey[] keys, ReadOnlySpan<int> drawn)
     {
         foreach (int number in drawn) Check(group.GetAsync(keys[number]));
     }
 
-    private static void Get(Group group, string[] keys, ReadOnlySpan<int> drawn)
+    private static void Get(CacheGroup group, string[] keys, ReadOnlySpan<int> drawn)
     {
         foreach (int number in drawn) Check(group.GetAsync(keys[number]));
     }
 
-    private static void Set(Group group, CacheKey[] keys, CacheValue value, ReadOnlySpan<int> drawn)
+    private static void Set(CacheGroup group, CacheKey[] keys, CacheValue value, ReadOnlySpan<int> drawn)
     {
         foreach (int number in drawn)
         {
@@ -74,13 +74,13 @@ internal static class GroupBench
         }
     }
 
-    private static void Pass(SlotGate gate, CacheKey[] keys, ReadOnlySpan<int> drawn)
+    private static void Pass(SlotWriteBarrier gate, CacheKey[] keys, ReadOnlySpan<int> drawn)
     {
         foreach (int number in drawn)
         {
             int slot = keys[number].Slot;
             int epoch = gate.Enter(slot);
-            if (!gate.IsOpen(slot, epoch)) throw new InvalidOperationException("No slot has moved.");
+            if (!gate.IsCurrentEpoch(slot, epoch)) throw new InvalidOperationException("No slot has moved.");
             gate.Exit(slot, epoch);
         }
     }

@@ -54,7 +54,7 @@ public class Hits
         string[] members = Instance.FreeMembers(2);
         _hosts = await Task.WhenAll(Instance.StartAsync("n0", members), Instance.StartAsync("n1", members));
         var node = _hosts[0].Services.GetRequiredService<PinyonNode>();
-        _key = Enumerable.Range(12345, 99).Select(i => $"product:{i}").First(key => node.OwnerOf(key).Name is "n1");
+        _key = Enumerable.Range(12345, 99).Select(i => $"product:{i}").First(key => node.GetOwner(key).Name is "n1");
         return _hosts[0].Services.GetRequiredService<HybridCache>();
     }
 }

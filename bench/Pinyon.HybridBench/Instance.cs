@@ -66,10 +66,10 @@ internal sealed class Instance(PinyonHybridCache near, HybridCache far)
     {
         ["cpu"] => Environment.CpuUsage.TotalTime.TotalSeconds,
         ["unreachable"] => (await Task.WhenAll(node.Members.Select(it => node.PingAsync(it.Name)))).Count(up => !up),
-        ["entries"] => node.Group("hybrid").Statistics.Entries,
-        ["revoked"] => node.Group("hybrid").Statistics.Copies.Revoked,
+        ["entries"] => node.GetGroup("hybrid").Statistics.Entries,
+        ["revoked"] => node.GetGroup("hybrid").Statistics.NearCache.Invalidations,
         ["calls"] => node.Statistics.PeerCalls,
-        ["owns", var key] => node.OwnerOf(key).Name == node.Self.Name ? 1 : 0,
+        ["owns", var key] => node.GetOwner(key).Name == node.Self.Name ? 1 : 0,
         ["mix", var cache] => await SumAsync(Callers, _ => MixAsync(cache is "near" ? near : far)),
         ["miss", var key] => await SumAsync(334, _ => near.GetOrCreateAsync(key, LoadAsync).AsTask()),
         ["loads"] => Interlocked.Exchange(ref _loads, 0),

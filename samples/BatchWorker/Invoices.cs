@@ -3,7 +3,7 @@ using Pinyon;
 namespace BatchWorker;
 
 /// <summary>Adds up three orders of twenty articles each, which overlap, and ends the application.</summary>
-internal sealed class Invoices([FromKeyedServices("prices")] Group prices, IHostApplicationLifetime application)
+internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, IHostApplicationLifetime application)
     : BackgroundService
 {
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

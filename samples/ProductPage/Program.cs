@@ -9,10 +9,10 @@ builder.AddPinyon().AddGroup<PageLoader>("pages");
 var app = builder.Build();
 app.Services.GetRequiredService<Catalog>().Create();
 
-app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] Group pages) =>
+app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] CacheGroup pages) =>
     await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Value, "text/html") : Results.NotFound());
 
-app.MapPut("/products/{id:int}", async (int id, int cents, Catalog shop, [FromKeyedServices("pages")] Group pages) =>
+app.MapPut("/products/{id:int}", async (int id, int cents, Catalog shop, [FromKeyedServices("pages")] CacheGroup pages) =>
 {
     // The database first: a load that has read the old price is not kept after the removal.
     if (!shop.SetPrice(id, cents)) return Results.NotFound();
@@ -23,7 +23,7 @@ app.MapPut("/products/{id:int}", async (int id, int cents, Catalog shop, [FromKe
 app.MapGet("/", (PinyonNode node) => new
 {
     Members = node.Members.Length,
-    MovingSlots = node.Statistics.Handoff.SlotsLeaving + node.Statistics.Handoff.SlotsAwaited,
-    Loads = node.Group("pages").Statistics.LoadsDeduplicated,
+    MovingSlots = node.Statistics.Migration.SlotsMigrating + node.Statistics.Migration.SlotsImporting,
+    Loads = node.GetGroup("pages").Statistics.LoadsDeduplicated,
 });
 app.Run();

@@ -4,7 +4,7 @@ var builder = WebApplication.CreateBuilder(args);
 builder.AddPinyon().AddGroup("limits");
 var app = builder.Build();
 
-Group counts = app.Services.GetRequiredKeyedService<Group>("limits");
+CacheGroup counts = app.Services.GetRequiredKeyedService<CacheGroup>("limits");
 int limit = app.Configuration.GetValue("Limit", 10);
 var window = new CacheValue { TimeToLive = app.Configuration.GetValue("Window", TimeSpan.FromMinutes(1)) };
 

@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>
-/// A service that loads the values of keys that are missing from a cache group. See <see cref="Loader"/> for when and
+/// A service that loads the values of keys that are missing from a cache group. See <see cref="CacheLoader"/> for when and
 /// how it is called.
 /// </summary>
 /// <remarks>
@@ -10,6 +10,6 @@ namespace Pinyon;
 /// </remarks>
 public interface IGroupLoader
 {
-    /// <inheritdoc cref="Loader"/>
+    /// <inheritdoc cref="CacheLoader"/>
     ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken);
 }

@@ -60,7 +60,7 @@ public sealed class PinyonBuilder
     /// Adds a cache group without a loader, or changes the options of an existing group with the same name.
     /// </summary>
     /// <param name="name">
-    /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
+    /// The group's name. It is also the service key under which the <see cref="CacheGroup"/> can be injected.
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <returns>This builder, for chaining.</returns>
@@ -77,7 +77,7 @@ public sealed class PinyonBuilder
     /// The loader. It is registered as a scoped service unless it is already registered.
     /// </typeparam>
     /// <param name="name">
-    /// The group's name. It is also the service key under which the <see cref="Group"/> can be injected.
+    /// The group's name. It is also the service key under which the <see cref="CacheGroup"/> can be injected.
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <returns>This builder, for chaining.</returns>

@@ -20,7 +20,7 @@ namespace Pinyon;
 public sealed class PinyonHost : IAsyncDisposable
 {
     private readonly ServiceProvider _services;
-    private PeerPort? _port;
+    private NodeHostedService? _port;
 
     private PinyonHost(ServiceProvider services) => _services = services;
 
@@ -35,7 +35,7 @@ public sealed class PinyonHost : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The host, which the caller must dispose.</returns>
     /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">The options are invalid.</exception>
-    /// <exception cref="NameTakenException">Another member has the same name.</exception>
+    /// <exception cref="NameConflictException">Another member has the same name.</exception>
     public static async Task<PinyonHost> StartAsync(
         Action<PinyonBuilder> configure, CancellationToken cancellationToken = default)
     {
@@ -46,7 +46,7 @@ public sealed class PinyonHost : IAsyncDisposable
         var host = new PinyonHost(services.BuildServiceProvider());
         try
         {
-            PeerPort port = host._services.GetRequiredService<PeerPort>();
+            NodeHostedService port = host._services.GetRequiredService<NodeHostedService>();
             host._port = port;
             await port.StartingAsync(cancellationToken);
             return host;

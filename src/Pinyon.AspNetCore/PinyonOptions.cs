@@ -55,7 +55,7 @@ public sealed class PinyonOptions
     /// The name of the cluster, for members that find each other; default <c>pinyon</c>. Those of another name are not
     /// heard.
     /// </summary>
-    public string ClusterName { get; set; } = new GossipOptions { Self = null! }.Cluster;
+    public string ClusterName { get; set; } = new GossipOptions { Self = null! }.ClusterName;
 
     /// <summary>
     /// Where the others reach this node, unless a list says it. Null, the default: at <see cref="PeerEndpoint"/>, or
@@ -72,9 +72,9 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// A source of members in place of <see cref="Members"/>. Null, the default: the service
-    /// <see cref="IMembership"/>, if there is one.
+    /// <see cref="IMembershipProvider"/>, if there is one.
     /// </summary>
-    public IMembership? Membership { get; set; }
+    public IMembershipProvider? Membership { get; set; }
 
     /// <summary>How to reach the others. Null, the default: gRPC and lanes.</summary>
     internal IPeerTransport? Transport { get; set; }
@@ -135,7 +135,7 @@ public sealed class PinyonOptions
     internal int? GroupsInCode { get; set; }
 
     /// <summary>How sentences about these options name them.</summary>
-    internal OptionWords Words { get; set; } = OptionWords.OfCode;
+    internal OptionFormatter Words { get; set; } = OptionFormatter.Default;
 
     /// <summary>The most bytes that entries and large messages may have together; null: what there is.</summary>
     internal long? AvailableMemory { get; set; }
@@ -147,7 +147,7 @@ public sealed class PinyonOptions
     internal bool ChecksGroups { get; set; } = true;
 
     /// <summary>The settings of etcd; null: the application does not have its package.</summary>
-    internal IMemberDirectory? Etcd { get; set; }
+    internal IServiceDiscoveryOptions? Etcd { get; set; }
 
     /// <summary>Lists the addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
@@ -186,11 +186,11 @@ public sealed class PinyonOptions
         : null;
 
     /// <summary>The members as a source: the list, or this node alone.</summary>
-    internal IMembership ListedMembers() =>
+    internal IMembershipProvider ListedMembers() =>
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
 
     /// <summary>The same, for the node.</summary>
-    internal PinyonNodeOptions ToNodeOptions(IMembership membership, IPeerTransport transport) => new()
+    internal PinyonNodeOptions ToNodeOptions(IMembershipProvider membership, IPeerTransport transport) => new()
     {
         Name = Name,
         Membership = membership,

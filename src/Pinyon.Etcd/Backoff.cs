@@ -10,24 +10,24 @@ namespace Pinyon.Etcd;
 /// <param name="seed">The seed for the jitter. It should differ between members.</param>
 internal sealed class Backoff(int seed)
 {
-    private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan Longest = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxDelay = TimeSpan.FromSeconds(2);
 
     private readonly Random _random = new(seed);
-    private TimeSpan _next = Shortest;
+    private TimeSpan _nextDelay = MinDelay;
 
     /// <summary>
     /// Whether no retry delay has been requested since the last <see cref="Reset"/>, which means that the current
     /// failure is the first in a row.
     /// </summary>
-    public bool IsFirst => _next == Shortest;
+    public bool IsFirstFailure => _nextDelay == MinDelay;
 
-    public void Reset() => _next = Shortest;
+    public void Reset() => _nextDelay = MinDelay;
 
-    public TimeSpan Next()
+    public TimeSpan NextDelay()
     {
-        TimeSpan wait = _next * (0.75 + (_random.NextDouble() / 2));
-        _next = _next * 2 < Longest ? _next * 2 : Longest;
-        return wait;
+        TimeSpan delay = _nextDelay * (0.75 + (_random.NextDouble() / 2));
+        _nextDelay = _nextDelay * 2 < MaxDelay ? _nextDelay * 2 : MaxDelay;
+        return delay;
     }
 }

@@ -13,9 +13,9 @@ namespace Pinyon.Etcd;
 /// <param name="channel">The gRPC channel to that server. It is disposed with this connection.</param>
 internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDisposable
 {
-    public static readonly TimeSpan LongestCall = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly KV.KVClient _entries = new(channel);
+    private readonly KV.KVClient _keyValues = new(channel);
     private readonly Lease.LeaseClient _leases = new(channel);
     private readonly Watch.WatchClient _watches = new(channel);
 
@@ -24,42 +24,42 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     public void Dispose() => channel.Dispose();
 
     /// <summary>
-    /// Creates an etcd lease whose time to live is <paramref name="time"/>, rounded up to whole seconds.
+    /// Creates an etcd lease whose time to live is <paramref name="timeToLive"/>, rounded up to whole seconds.
     /// </summary>
     /// <returns>The ID of the etcd lease.</returns>
-    public async Task<long> GrantAsync(TimeSpan time, CancellationToken cancellationToken)
+    public async Task<long> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        var request = new LeaseGrantRequest { TTL = (long)Math.Ceiling(time.TotalSeconds) };
-        return (await TakeAsync(_leases.LeaseGrantAsync(request, Limits(cancellationToken)))).ID;
+        var request = new LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
+        return (await AwaitAndDisposeAsync(_leases.LeaseGrantAsync(request, CreateCallOptions(cancellationToken)))).ID;
     }
 
     /// <summary>Renews an etcd lease with one keep-alive request.</summary>
     /// <returns>False if the lease has expired or was revoked.</returns>
-    public async Task<bool> RenewAsync(long lease, CancellationToken cancellationToken)
+    public async Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken)
     {
         // Open a new keep-alive stream for each renewal, so that each renewal has its own deadline. A shared stream
         // could not provide that.
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
-            _leases.LeaseKeepAlive(Limits(cancellationToken));
-        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, cancellationToken);
+            _leases.LeaseKeepAlive(CreateCallOptions(cancellationToken));
+        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken);
         await call.RequestStream.CompleteAsync();
         return await call.ResponseStream.MoveNext(cancellationToken) && call.ResponseStream.Current.TTL > 0;
     }
 
-    public Task RevokeAsync(long lease, CancellationToken cancellationToken) =>
-        TakeAsync(_leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, Limits(cancellationToken)));
+    public Task RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken) =>
+        AwaitAndDisposeAsync(_leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = leaseId }, CreateCallOptions(cancellationToken)));
 
-    public Task PutAsync(ByteString key, ByteString value, long lease, CancellationToken cancellationToken) =>
-        TakeAsync(_entries.PutAsync(
-            new PutRequest { Key = key, Value = value, Lease = lease }, Limits(cancellationToken)));
+    public Task PutAsync(ByteString key, ByteString value, long leaseId, CancellationToken cancellationToken) =>
+        AwaitAndDisposeAsync(_keyValues.PutAsync(
+            new PutRequest { Key = key, Value = value, Lease = leaseId }, CreateCallOptions(cancellationToken)));
 
     /// <summary>Reads all etcd keys that start with <paramref name="prefix"/>.</summary>
     /// <returns>The keys with their values, and the etcd revision at which they were read.</returns>
     public async Task<(IReadOnlyList<KeyValue> Entries, long Revision)> ListAsync(
         ByteString prefix, CancellationToken cancellationToken)
     {
-        var request = new RangeRequest { Key = prefix, RangeEnd = EndOf(prefix) };
-        RangeResponse response = await TakeAsync(_entries.RangeAsync(request, Limits(cancellationToken)));
+        var request = new RangeRequest { Key = prefix, RangeEnd = GetRangeEnd(prefix) };
+        RangeResponse response = await AwaitAndDisposeAsync(_keyValues.RangeAsync(request, CreateCallOptions(cancellationToken)));
         return (response.Kvs, response.Header.Revision);
     }
 
@@ -77,7 +77,7 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     {
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call =
             _watches.Watch(new Metadata { { "hasleader", "true" } }, cancellationToken: cancellationToken);
-        var create = new WatchCreateRequest { Key = prefix, RangeEnd = EndOf(prefix), StartRevision = revision };
+        var create = new WatchCreateRequest { Key = prefix, RangeEnd = GetRangeEnd(prefix), StartRevision = revision };
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
         while (await call.ResponseStream.MoveNext(cancellationToken) && !call.ResponseStream.Current.Canceled)
         {
@@ -88,18 +88,18 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     /// <summary>
     /// Returns a short description of a failed etcd call, without a final period, for use in a log message.
     /// </summary>
-    public static string Describe(Exception fault) => fault switch
+    public static string Describe(Exception exception) => exception switch
     {
-        RpcException { StatusCode: StatusCode.DeadlineExceeded } => $"timed out after {LongestCall.TotalSeconds} s",
+        RpcException { StatusCode: StatusCode.DeadlineExceeded } => $"timed out after {CallTimeout.TotalSeconds} s",
         RpcException { Status.DebugException: { } inner } => inner.GetBaseException().Message.TrimEnd('.'),
         RpcException rpc => rpc.Status.Detail.TrimEnd('.'),
-        _ => fault.Message.TrimEnd('.'),
+        _ => exception.Message.TrimEnd('.'),
     };
 
     /// <summary>
     /// Returns the exclusive end of the etcd key range that contains all keys starting with <paramref name="prefix"/>.
     /// </summary>
-    private static ByteString EndOf(ByteString prefix)
+    private static ByteString GetRangeEnd(ByteString prefix)
     {
         byte[] end = prefix.ToByteArray();
         end[^1]++; // The increment cannot overflow, because every prefix ends with a slash.
@@ -108,10 +108,10 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
 
     // Creates call options with the call timeout. This uses the system clock, because a gRPC deadline is a wall-clock
     // time.
-    private static CallOptions Limits(CancellationToken cancellationToken) =>
-        new(deadline: TimeProvider.System.GetUtcNow().UtcDateTime + LongestCall, cancellationToken: cancellationToken);
+    private static CallOptions CreateCallOptions(CancellationToken cancellationToken) =>
+        new(deadline: TimeProvider.System.GetUtcNow().UtcDateTime + CallTimeout, cancellationToken: cancellationToken);
 
-    private static async Task<T> TakeAsync<T>(AsyncUnaryCall<T> call)
+    private static async Task<T> AwaitAndDisposeAsync<T>(AsyncUnaryCall<T> call)
     {
         using (call) return await call;
     }

@@ -6,27 +6,27 @@ namespace Pinyon.Etcd;
 internal static partial class EtcdLog
 {
     [LoggerMessage(51, LogLevel.Information, "Registered this member in etcd at {Endpoint}.")]
-    public static partial void Announced(ILogger logger, Uri endpoint);
+    public static partial void Registered(ILogger logger, Uri endpoint);
 
     [LoggerMessage(52, LogLevel.Warning,
         "{Operation} failed at etcd endpoint {Endpoint}: {Reason}. This node keeps its current member list and "
         + "retries. If the failure persists, check that etcd is healthy and reachable.")]
-    public static partial void Failed(ILogger logger, string operation, Uri endpoint, string reason);
+    public static partial void OperationFailed(ILogger logger, string operation, Uri endpoint, string reason);
 
     [LoggerMessage(53, LogLevel.Warning,
         "Ignored the etcd registration of member {Name} because its value is invalid. Fix or delete that etcd key.")]
-    public static partial void Unreadable(ILogger logger, string name);
+    public static partial void InvalidRegistration(ILogger logger, string name);
 
     [LoggerMessage(54, LogLevel.Warning,
         "Could not deregister this member from etcd while leaving: {Reason}. The registration will be removed when "
         + "its etcd lease expires.")]
-    public static partial void NotLeft(ILogger logger, string reason);
+    public static partial void DeregistrationFailed(ILogger logger, string reason);
 
     [LoggerMessage(55, LogLevel.Warning,
         "etcd did not respond during startup. This node runs as a single-node cluster and keeps retrying. Check that "
         + "the etcd endpoints are correct and reachable.")]
-    public static partial void Alone(ILogger logger);
+    public static partial void JoinTimedOut(ILogger logger);
 
     [LoggerMessage(56, LogLevel.Critical, "{Conflict}")]
-    public static partial void NameTaken(ILogger logger, string conflict);
+    public static partial void NameConflict(ILogger logger, string conflict);
 }

@@ -17,7 +17,7 @@ namespace Pinyon.Etcd;
 /// The member list initially contains only this member, and reading the list never waits for etcd. While etcd is
 /// unreachable, the last known list stays in effect.
 /// </remarks>
-internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
+internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDisposable
 {
     // Two loops run in the background. Each has its own connection to an etcd server, and switches to the next endpoint
     // after a failure:
@@ -28,31 +28,31 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
     //              may have compacted revisions that contained removals.
 
     /// <summary>How long <see cref="JoinAsync"/> waits for etcd before the node starts without it.</summary>
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The timeout for deregistering this member when it leaves, applied to each etcd endpoint that is tried.
     /// </summary>
-    private static readonly TimeSpan FarewellTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly EtcdEndpoints _endpoints;
+    private readonly EtcdConnectionFactory _connectionFactory;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly TimeSpan _leaseTime;
-    private readonly MemberEntries _entries;
+    private readonly MemberRegistrationCodec _codec;
     private readonly Member _self;
-    private readonly ListedMembers _members;
+    private readonly DiscoveredMemberList _members;
     private readonly IMemberProbe _probe;
-    private readonly TaskCompletionSource _announced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _nameTaken = new();
-    private readonly CancellationTokenSource _ended = new();
+    private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
-    private long _lease;
+    private long _leaseId;
 
     // True if this member's etcd key was deleted, or was overwritten by another node with the same name that started at
     // the same time.
-    private volatile bool _isEntryLost;
+    private volatile bool _isRegistrationLost;
 
     /// <summary>
     /// Creates the provider, and starts registering this member and watching for other members in the background.
@@ -71,25 +71,25 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(self);
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(probe);
-        if (options.FindFault() is { } wrong) throw new ArgumentException(wrong, nameof(options));
+        if (options.Validate() is { } error) throw new ArgumentException(error, nameof(options));
         _probe = probe;
         _time = time ?? TimeProvider.System;
-        _logger = new QuietLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<EtcdMembership>());
+        _logger = new NonThrowingLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<EtcdMembership>());
         _leaseTime = options.LeaseTime;
-        _endpoints = new EtcdEndpoints(options);
-        _entries = new MemberEntries(options.Cluster);
-        _self = self.Instance != 0 ? self : self with { Instance = DrawInstance() };
-        _members = new ListedMembers(_self, probe, _leaseTime, _time);
+        _connectionFactory = new EtcdConnectionFactory(options);
+        _codec = new MemberRegistrationCodec(options.Cluster);
+        _self = self.RunId != 0 ? self : self with { RunId = CreateRunId() };
+        _members = new DiscoveredMemberList(_self, probe, _leaseTime, _time);
         _running = Task.WhenAll(
-            RepeatAsync("Registering this member", AnnounceAsync),
-            RepeatAsync("Watching the members", FollowAsync));
+            RunWithRetriesAsync("Registering this member", RegisterAsync),
+            RunWithRetriesAsync("Watching the members", WatchMembersAsync));
     }
 
     /// <inheritdoc/>
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameTaken => _nameTaken.Token;
+    public CancellationToken NameConflict => _nameTaken.Token;
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -100,25 +100,25 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
     {
         try
         {
-            await Task.WhenAll(_announced.Task, _listed.Task).WaitAsync(LongestJoin, _time, cancellationToken);
+            await Task.WhenAll(_registered.Task, _listed.Task).WaitAsync(JoinTimeout, _time, cancellationToken);
         }
         catch (TimeoutException)
         {
             // Complete the registration task, so that a later name conflict is only logged. If a conflict was detected
             // just now, awaiting the task throws it to the caller.
-            if (!_announced.TrySetResult()) await _announced.Task;
-            EtcdLog.Alone(_logger);
+            if (!_registered.TrySetResult()) await _registered.Task;
+            EtcdLog.JoinTimedOut(_logger);
         }
     }
 
     /// <inheritdoc/>
     public async Task LeaveAsync()
     {
-        if (_ended.IsCancellationRequested) return;
-        await _ended.CancelAsync();
+        if (_stopping.IsCancellationRequested) return;
+        await _stopping.CancelAsync();
         await _running;
         _members.Leave();
-        if (_lease != 0) await WithdrawAsync();
+        if (_leaseId != 0) await DeregisterAsync();
     }
 
     /// <summary>
@@ -128,156 +128,156 @@ internal sealed class EtcdMembership : IJoinedMembership, IAsyncDisposable
     {
         await LeaveAsync();
         _members.Dispose();
-        _endpoints.Dispose();
+        _connectionFactory.Dispose();
     }
 
-    private static ulong DrawInstance() => BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(8));
+    private static ulong CreateRunId() => BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(8));
 
     /// <summary>
     /// Marks this member as left in etcd and revokes its etcd lease. Tries each endpoint until one succeeds.
     /// </summary>
-    private async Task WithdrawAsync()
+    private async Task DeregisterAsync()
     {
         string reason = "";
-        for (int i = 0; i < _endpoints.Count; i++)
+        for (int i = 0; i < _connectionFactory.EndpointCount; i++)
         {
-            using EtcdConnection etcd = _endpoints.Connect();
+            using EtcdConnection etcd = _connectionFactory.Connect();
             try
             {
-                await WithdrawAsync(etcd);
+                await DeregisterAsync(etcd);
                 return;
             }
-            catch (RpcException fault)
+            catch (RpcException exception)
             {
-                reason = EtcdConnection.Describe(fault);
+                reason = EtcdConnection.Describe(exception);
             }
         }
 
-        EtcdLog.NotLeft(_logger, reason);
+        EtcdLog.DeregistrationFailed(_logger, reason);
     }
 
-    private async Task WithdrawAsync(EtcdConnection etcd)
+    private async Task DeregisterAsync(EtcdConnection etcd)
     {
         // Write the Left state before revoking the lease, so that other members do not probe this member after its port
         // has closed.
-        using var limit = new CancellationTokenSource(FarewellTime, _time);
-        ByteString entry = MemberEntries.Write(_self, MemberState.Left);
-        await etcd.PutAsync(_entries.KeyOf(_self), entry, _lease, limit.Token);
-        await etcd.RevokeAsync(_lease, limit.Token);
+        using var timeout = new CancellationTokenSource(LeaveTimeout, _time);
+        ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Left);
+        await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, timeout.Token);
+        await etcd.RevokeLeaseAsync(_leaseId, timeout.Token);
     }
 
     /// <summary>
     /// Runs an etcd operation repeatedly until this provider stops, with exponential backoff and the next endpoint for
     /// each attempt.
     /// </summary>
-    /// <param name="what">The operation's name, for log messages.</param>
-    /// <param name="part">
+    /// <param name="operationName">The operation's name, for log messages.</param>
+    /// <param name="operation">
     /// The operation. It must reset the backoff only once it has fully succeeded, because an etcd server that is full
     /// or has no leader still serves some calls.
     /// </param>
-    private async Task RepeatAsync(string what, Func<EtcdConnection, Backoff, CancellationToken, Task> part)
+    private async Task RunWithRetriesAsync(string operationName, Func<EtcdConnection, Backoff, CancellationToken, Task> operation)
     {
-        var pause = new Backoff((int)_self.Instance);
-        while (!_ended.IsCancellationRequested)
+        var backoff = new Backoff((int)_self.RunId);
+        while (!_stopping.IsCancellationRequested)
         {
-            using EtcdConnection etcd = _endpoints.Connect();
+            using EtcdConnection etcd = _connectionFactory.Connect();
             try
             {
-                await part(etcd, pause, _ended.Token);
+                await operation(etcd, backoff, _stopping.Token);
             }
-            catch (Exception fault)
+            catch (Exception exception)
             {
-                if (_ended.IsCancellationRequested) return;
-                if (pause.IsFirst) EtcdLog.Failed(_logger, what, etcd.Endpoint, EtcdConnection.Describe(fault));
+                if (_stopping.IsCancellationRequested) return;
+                if (backoff.IsFirstFailure) EtcdLog.OperationFailed(_logger, operationName, etcd.Endpoint, EtcdConnection.Describe(exception));
             }
 
-            await DelayAsync(pause.Next());
+            await DelayAsync(backoff.NextDelay());
         }
     }
 
-    private async Task AnnounceAsync(EtcdConnection etcd, Backoff pause, CancellationToken cancellationToken)
+    private async Task RegisterAsync(EtcdConnection etcd, Backoff backoff, CancellationToken cancellationToken)
     {
-        _isEntryLost = false;
-        if (await FindRivalAsync(etcd, cancellationToken) is { } rival)
+        _isRegistrationLost = false;
+        if (await FindNameConflictAsync(etcd, cancellationToken) is { } conflictingMember)
         {
-            Stop(new NameTakenException(rival));
+            Stop(new NameConflictException(conflictingMember));
             return;
         }
 
-        _lease = await etcd.GrantAsync(_leaseTime, cancellationToken);
-        ByteString entry = MemberEntries.Write(_self, MemberState.Alive);
-        await etcd.PutAsync(_entries.KeyOf(_self), entry, _lease, cancellationToken);
-        pause.Reset();
-        EtcdLog.Announced(_logger, etcd.Endpoint);
-        _announced.TrySetResult();
+        _leaseId = await etcd.GrantLeaseAsync(_leaseTime, cancellationToken);
+        ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Alive);
+        await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, cancellationToken);
+        backoff.Reset();
+        EtcdLog.Registered(_logger, etcd.Endpoint);
+        _registered.TrySetResult();
         do
         {
             await Task.Delay(_leaseTime / 3, _time, cancellationToken);
         }
-        while (!_isEntryLost && await etcd.RenewAsync(_lease, cancellationToken));
+        while (!_isRegistrationLost && await etcd.RenewLeaseAsync(_leaseId, cancellationToken));
     }
 
     /// <summary>
     /// Checks for a name conflict. Returns the member that is registered in etcd under this member's name if it is a
     /// different process and responds to a probe; otherwise returns null.
     /// </summary>
-    private async Task<Member?> FindRivalAsync(EtcdConnection etcd, CancellationToken cancellationToken)
+    private async Task<Member?> FindNameConflictAsync(EtcdConnection etcd, CancellationToken cancellationToken)
     {
-        var (entries, _) = await etcd.ListAsync(_entries.Keys, cancellationToken);
-        Wire.KeyValue? sameName = entries.FirstOrDefault(entry => _entries.NameOf(entry.Key) == _self.Name);
+        var (entries, _) = await etcd.ListAsync(_codec.KeyPrefix, cancellationToken);
+        Wire.KeyValue? sameName = entries.FirstOrDefault(entry => _codec.GetMemberName(entry.Key) == _self.Name);
         if (sameName is null) return null;
-        if (MemberEntries.Read(_self.Name, sameName.Value) is not { } registered) return null;
-        if (await _probe.AskAsync(registered.Address, cancellationToken) is not { } responder) return null;
+        if (MemberRegistrationCodec.Deserialize(_self.Name, sameName.Value) is not { } registered) return null;
+        if (await _probe.ProbeAsync(registered.Address, cancellationToken) is not { } responder) return null;
 
-        bool isConflict = responder.Name == _self.Name && responder.Instance != _self.Instance;
+        bool isConflict = responder.Name == _self.Name && responder.RunId != _self.RunId;
         return isConflict ? responder : null;
     }
 
-    private void Stop(NameTakenException conflict)
+    private void Stop(NameConflictException conflict)
     {
         // Signal the name conflict first, because the next statements complete JoinAsync, whose caller may check this
         // token.
         _ = _nameTaken.CancelAsync();
-        if (!_announced.TrySetException(conflict)) EtcdLog.NameTaken(_logger, conflict.Message);
+        if (!_registered.TrySetException(conflict)) EtcdLog.NameConflict(_logger, conflict.Message);
         // Complete the listing task too, because JoinAsync waits for both the registration and the first listing.
         _listed.TrySetResult();
-        _ended.Cancel();
+        _stopping.Cancel();
     }
 
-    private async Task FollowAsync(EtcdConnection etcd, Backoff pause, CancellationToken cancellationToken)
+    private async Task WatchMembersAsync(EtcdConnection etcd, Backoff backoff, CancellationToken cancellationToken)
     {
-        ByteString all = _entries.Keys;
-        bool isAnnounced = _announced.Task.IsCompleted;
-        var (entries, revision) = await etcd.ListAsync(all, cancellationToken);
+        ByteString prefix = _codec.KeyPrefix;
+        bool isRegistered = _registered.Task.IsCompleted;
+        var (entries, revision) = await etcd.ListAsync(prefix, cancellationToken);
         Dictionary<string, Member?> listed = [];
         foreach (Wire.KeyValue entry in entries) Read(entry, listed);
-        if (isAnnounced) LookForOwn(listed.GetValueOrDefault(_self.Name));
+        if (isRegistered) CheckOwnRegistration(listed.GetValueOrDefault(_self.Name));
         _members.Replace(listed.Values.OfType<Member>());
         _listed.TrySetResult();
-        await foreach (IReadOnlyList<Wire.Event> changes in etcd.WatchAsync(all, revision + 1, cancellationToken))
+        await foreach (IReadOnlyList<Wire.Event> changes in etcd.WatchAsync(prefix, revision + 1, cancellationToken))
         {
-            pause.Reset();
+            backoff.Reset();
             Dictionary<string, Member?> changed = [];
             foreach (Wire.Event change in changes)
             {
                 if (change.Type is Wire.Event.Types.EventType.Put) Read(change.Kv, changed);
-                else changed[_entries.NameOf(change.Kv.Key)] = null;
+                else changed[_codec.GetMemberName(change.Kv.Key)] = null;
             }
 
-            if (changed.TryGetValue(_self.Name, out Member? own)) LookForOwn(own);
-            _members.Change(changed);
+            if (changed.TryGetValue(_self.Name, out Member? ownRegistration)) CheckOwnRegistration(ownRegistration);
+            _members.ApplyChanges(changed);
         }
     }
 
-    private void LookForOwn(Member? entry) => _isEntryLost = entry?.Instance != _self.Instance;
+    private void CheckOwnRegistration(Member? entry) => _isRegistrationLost = entry?.RunId != _self.RunId;
 
     private void Read(Wire.KeyValue entry, Dictionary<string, Member?> members)
     {
-        string name = _entries.NameOf(entry.Key);
-        if (MemberEntries.Read(name, entry.Value) is { } member) members[name] = member;
-        else EtcdLog.Unreadable(_logger, name);
+        string name = _codec.GetMemberName(entry.Key);
+        if (MemberRegistrationCodec.Deserialize(name, entry.Value) is { } member) members[name] = member;
+        else EtcdLog.InvalidRegistration(_logger, name);
     }
 
     private async Task DelayAsync(TimeSpan time) =>
-        await Task.Delay(time, _time, _ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(time, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

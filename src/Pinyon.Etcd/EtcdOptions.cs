@@ -25,7 +25,7 @@ internal sealed record EtcdOptions
     /// The path of a PEM file with the CA certificates that sign etcd's server certificates, or null to use the
     /// system's trusted CAs.
     /// </summary>
-    public string? AuthorityFile { get; init; }
+    public string? CaCertificateFile { get; init; }
 
     /// <summary>
     /// The path of a PEM file with the client certificate that authenticates this node to etcd, or null for none. All
@@ -38,10 +38,10 @@ internal sealed record EtcdOptions
 
     /// <summary>Validates the options, and checks that the certificate files that they name can be loaded.</summary>
     /// <returns>A message that describes the first validation error, or null if the options are valid.</returns>
-    public string? FindFault()
+    public string? Validate()
     {
         if (Endpoints.Count == 0) return $"{nameof(Endpoints)} must contain at least one address.";
-        if (Endpoints.FirstOrDefault(IsWrong) is { } invalid)
+        if (Endpoints.FirstOrDefault(IsInvalid) is { } invalid)
         {
             return $"{nameof(Endpoints)} takes addresses like http://10.0.0.5:2379, not '{invalid}'.";
         }
@@ -60,21 +60,21 @@ internal sealed record EtcdOptions
         bool hasKey = KeyFile is not null;
         if (hasCertificate != hasKey) return "the client certificate and its key must be set together.";
 
-        return FindFaultOfFiles();
+        return ValidateFiles();
     }
 
-    private string? FindFaultOfFiles()
+    private string? ValidateFiles()
     {
         try
         {
-            new EtcdEndpoints(this).Dispose();
+            new EtcdConnectionFactory(this).Dispose();
             return null;
         }
-        catch (Exception fault) when (EtcdEndpoints.IsFaultOfFile(fault))
+        catch (Exception exception) when (EtcdConnectionFactory.IsCertificateFileError(exception))
         {
-            return fault.Message;
+            return exception.Message;
         }
     }
 
-    private static bool IsWrong(Uri endpoint) => endpoint is not { IsAbsoluteUri: true, Scheme: "http" or "https" };
+    private static bool IsInvalid(Uri endpoint) => endpoint is not { IsAbsoluteUri: true, Scheme: "http" or "https" };
 }

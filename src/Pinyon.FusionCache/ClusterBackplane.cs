@@ -12,10 +12,10 @@ namespace Pinyon.FusionCache;
 /// Publishing throws if any member may have missed the notification, so that FusionCache's auto-recovery sends it
 /// again.
 /// </remarks>
-internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpan timeout, TimeProvider time)
+internal sealed class ClusterBackplane(PubSubService channels, string prefix, TimeSpan timeout, TimeProvider time)
     : IFusionCacheBackplane, IDisposable
 {
-    private UnconfirmedSets? _sets;
+    private NotificationRetryQueue? _retryQueue;
     private IDisposable? _subscription;
 
     public void Subscribe(BackplaneSubscriptionOptions options)
@@ -43,15 +43,15 @@ internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpa
         new(SendAsync(message, token));
 
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
-        BlockingCall.Run(leaving => SendAsync(message, leaving), timeout, token);
+        BlockingCall.Run(linkedToken => SendAsync(message, linkedToken), timeout, token);
 
     public void Dispose()
     {
         _subscription?.Dispose();
-        _sets?.Dispose();
+        _retryQueue?.Dispose();
     }
 
-    private Task SendAsync(BackplaneMessage message, CancellationToken token) => _sets?.SendAsync(message, token)
+    private Task SendAsync(BackplaneMessage message, CancellationToken token) => _retryQueue?.SendAsync(message, token)
         ?? throw new InvalidOperationException("The backplane must be subscribed before it can publish.");
 
     private void Listen(BackplaneSubscriptionOptions options)
@@ -59,12 +59,12 @@ internal sealed class ClusterBackplane(Channels channels, string prefix, TimeSpa
         ArgumentNullException.ThrowIfNull(options);
         Unsubscribe();
         CacheKey channel = prefix + options.ChannelName;
-        _sets = new UnconfirmedSets(
+        _retryQueue = new NotificationRetryQueue(
             (message, token) => channels.PublishAsync(channel, BackplaneMessage.ToByteArray(message), token), time);
         _subscription = channels.Subscribe(channel, async bytes =>
         {
             var message = BackplaneMessage.FromByteArray(bytes.ToArray());
-            _sets.DropOlder(message);
+            _retryQueue.DropOlder(message);
             if (options.IncomingMessageHandlerAsync is { } handler) await handler(message);
             else options.IncomingMessageHandler?.Invoke(message);
         });

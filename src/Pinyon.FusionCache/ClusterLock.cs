@@ -15,65 +15,65 @@ internal sealed class ClusterLock
     /// <summary>
     /// The time to live of the lock's cache entry: how long the lock stays held after its holder stops renewing it.
     /// </summary>
-    private static readonly TimeSpan Life = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LockTimeToLive = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Group _group;
+    private readonly CacheGroup _group;
     private readonly CacheKey _key;
-    private readonly Deadline _end;
+    private readonly Deadline _deadline;
     private readonly ITimer _timer;
     private Task _renewal = Task.CompletedTask;
     private ulong _version;
-    private bool _isOver;
+    private bool _isRenewalStopped;
 
-    private ClusterLock(Group group, CacheKey key, ulong version, TimeSpan longest, TimeProvider time)
+    private ClusterLock(CacheGroup group, CacheKey key, ulong version, TimeSpan maxLockTime, TimeProvider time)
     {
         _group = group;
         _key = key;
         _version = version;
-        _end = Deadline.After(longest, time);
-        lock (_lock) _timer = time.CreateTimer(_ => Tick(), state: null, RenewalInterval, RenewalInterval);
+        _deadline = Deadline.After(maxLockTime, time);
+        lock (_lock) _timer = time.CreateTimer(_ => OnRenewalTimer(), state: null, RenewalInterval, RenewalInterval);
     }
 
     /// <summary>
     /// Acquires the distributed lock for <paramref name="key"/>, or returns null if the lock is already held. The call
     /// cannot be canceled, because cancellation could leave the lock acquired with no holder to release it.
     /// </summary>
-    public static async ValueTask<ClusterLock?> TryTakeAsync(
-        Group group, CacheKey key, TimeSpan longest, TimeProvider time)
+    public static async ValueTask<ClusterLock?> TryAcquireAsync(
+        CacheGroup group, CacheKey key, TimeSpan maxLockTime, TimeProvider time)
     {
-        SetResult result = await group.TrySetAsync(key, EntryFor(longest), WriteCondition.IfAbsent);
-        return result.IsStored ? new ClusterLock(group, key, result.Version, longest, time) : null;
+        SetResult result = await group.TrySetAsync(key, CreateLockEntry(maxLockTime), WriteCondition.IfAbsent);
+        return result.IsStored ? new ClusterLock(group, key, result.Version, maxLockTime, time) : null;
     }
 
     public async Task ReleaseAsync()
     {
-        EndRenewals();
+        StopRenewing();
         await _renewal;
         await _group.RemoveAsync(_key, _version);
     }
 
-    private static CacheValue EntryFor(TimeSpan left) => new() { TimeToLive = left < Life ? left : Life };
+    private static CacheValue CreateLockEntry(TimeSpan remaining) => new() { TimeToLive = remaining < LockTimeToLive ? remaining : LockTimeToLive };
 
-    private void Tick()
+    private void OnRenewalTimer()
     {
         lock (_lock)
         {
-            TimeSpan left = _end.Remaining;
-            if (left == TimeSpan.Zero) EndRenewals();
-            if (!_isOver && _renewal.IsCompleted) _renewal = RenewAsync(left);
+            TimeSpan remaining = _deadline.Remaining;
+            if (remaining == TimeSpan.Zero) StopRenewing();
+            if (!_isRenewalStopped && _renewal.IsCompleted) _renewal = RenewAsync(remaining);
         }
     }
 
-    private async Task RenewAsync(TimeSpan left)
+    private async Task RenewAsync(TimeSpan remaining)
     {
         try
         {
-            SetResult result = await _group.TrySetAsync(_key, EntryFor(left), WriteCondition.IfVersion(_version));
+            SetResult result = await _group.TrySetAsync(_key, CreateLockEntry(remaining), WriteCondition.IfVersion(_version));
             if (result.IsStored) _version = result.Version;
-            else EndRenewals();
+            else StopRenewing();
         }
         catch (CacheException)
         {
@@ -81,15 +81,15 @@ internal sealed class ClusterLock
         }
         catch (ObjectDisposedException)
         {
-            EndRenewals(); // The node was disposed, so the lock can no longer be renewed.
+            StopRenewing(); // The node was disposed, so the lock can no longer be renewed.
         }
     }
 
-    private void EndRenewals()
+    private void StopRenewing()
     {
         lock (_lock)
         {
-            _isOver = true;
+            _isRenewalStopped = true;
             _timer.Dispose();
         }
     }

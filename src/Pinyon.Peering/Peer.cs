@@ -19,93 +19,93 @@ internal sealed class Peer : IPeer
     /// The maximum size in bytes of a request on the peer connection. Larger requests would delay the requests queued
     /// behind them.
     /// </summary>
-    private const int MaxBytes = 64 << 10;
+    private const int MaxSmallRequestBytes = 64 << 10;
 
     /// <summary>The minimum encoded size of an item in bytes, excluding its key, value and tags.</summary>
-    private const int ItemBytes = 16;
+    private const int ItemOverheadBytes = 16;
 
     private readonly Member _member;
-    private readonly LaneOptions _options;
-    private readonly Action<LaneClient> _carry;
+    private readonly PeerConnectionOptions _options;
+    private readonly Action<ClientConnection> _startConnection;
     private readonly BulkClient _bulk;
     private readonly IPeerObserver? _observer;
-    private readonly Action<Peer> _closed;
-    private readonly int _maxBytes;
-    private readonly Lock _connecting = new();
-    private LaneClient? _lane;
+    private readonly Action<Peer> _onDisposed;
+    private readonly int _maxSmallRequestBytes;
+    private readonly Lock _connectLock = new();
+    private ClientConnection? _connection;
     private bool _isDisposed;
 
     /// <summary>Creates a client for one member without connecting to it.</summary>
     /// <param name="member">The member to send requests to.</param>
     /// <param name="options">The limits and timeouts of peer connections.</param>
-    /// <param name="carry">
-    /// Connects a new <see cref="LaneClient"/> to the member, and reads from its socket until the connection closes.
+    /// <param name="startConnection">
+    /// Connects a new <see cref="ClientConnection"/> to the member, and reads from its socket until the connection closes.
     /// </param>
     /// <param name="bulk">The client for large messages. Disposed together with this object.</param>
     /// <param name="observer">Notified when connections open and requests complete.</param>
-    /// <param name="closed">Called when this object is disposed.</param>
+    /// <param name="onDisposed">Called when this object is disposed.</param>
     public Peer(
         Member member,
-        LaneOptions options,
-        Action<LaneClient> carry,
+        PeerConnectionOptions options,
+        Action<ClientConnection> startConnection,
         BulkClient bulk,
         IPeerObserver? observer,
-        Action<Peer> closed)
+        Action<Peer> onDisposed)
     {
         _member = member;
         _options = options;
-        _carry = carry;
+        _startConnection = startConnection;
         _bulk = bulk;
         _observer = observer;
-        _closed = closed;
-        _maxBytes = Math.Min(MaxBytes, options.MaxMessageBytes);
+        _onDisposed = onDisposed;
+        _maxSmallRequestBytes = Math.Min(MaxSmallRequestBytes, options.MaxMessageBytes);
     }
 
-    private LaneClient Lane => Volatile.Read(ref _lane) is { IsOver: false } open ? open : Connect();
+    private ClientConnection Connection => Volatile.Read(ref _connection) is { IsClosed: false } open ? open : Connect();
 
-    public ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        IsShort(request.Items, _maxBytes)
-            ? Lane.AskAsync(request, timeout, cancellationToken)
-            : AskInBulkAsync(request, timeout, cancellationToken);
+    public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
+        IsSmall(request.Items, _maxSmallRequestBytes)
+            ? Connection.SendAsync(request, timeout, cancellationToken)
+            : SendBulkAsync(request, timeout, cancellationToken);
 
     /// <summary>
     /// Returns whether this client's member is the gossip recipient <paramref name="receiver"/>, comparing name,
     /// address and run ID.
     /// </summary>
-    public bool Serves(GossipPeer receiver) =>
-        _member.Name == receiver.Name && _member.Address == receiver.Address && _member.Instance == receiver.Instance;
+    public bool IsClientFor(GossipPeer receiver) =>
+        _member.Name == receiver.Name && _member.Address == receiver.Address && _member.RunId == receiver.RunId;
 
-    /// <inheritdoc cref="LaneClient.Tell"/>
-    public void Tell(ReadOnlyMemory<byte> gossip) => Lane.Tell(gossip);
+    /// <inheritdoc cref="ClientConnection.SendGossip"/>
+    public void SendGossip(ReadOnlyMemory<byte> gossip) => Connection.SendGossip(gossip);
 
     public void Dispose()
     {
-        lock (_connecting)
+        lock (_connectLock)
         {
             _isDisposed = true;
-            if (_lane is not null) Close(_lane);
+            if (_connection is not null) Close(_connection);
         }
 
         _bulk.Dispose();
-        _closed(this);
+        _onDisposed(this);
     }
 
-    private static void Close(LaneClient lane) =>
-        lane.End(PeerFailure.Unreachable, "this node has closed the connection");
+    private static void Close(ClientConnection connection) =>
+        connection.Close(PeerFailure.Unreachable, "this node has closed the connection");
 
-    private LaneClient Connect()
+    private ClientConnection Connect()
     {
-        lock (_connecting)
+        lock (_connectLock)
         {
-            if (_lane is { IsOver: false } open) return open;
-            _lane = new LaneClient(_member, _options, _observer, FetchAsync);
-            if (_isDisposed) Close(_lane);
-            else _carry(_lane);
-            return _lane;
+            if (_connection is { IsClosed: false } open) return open;
+            _connection = new ClientConnection(_member, _options, _observer, FetchAsync);
+            if (_isDisposed) Close(_connection);
+            else _startConnection(_connection);
+            return _connection;
         }
     }
 
-    private static bool IsShort(PeerItem[] items, int maxBytes)
+    private static bool IsSmall(PeerItem[] items, int maxBytes)
     {
         long bytes = 0;
         for (int i = 0; i < items.Length && bytes <= maxBytes; i++)
@@ -113,7 +113,7 @@ internal sealed class Peer : IPeer
             PeerItem item = items[i];
             if (item.Stream is not null) return false; // Only large values are streamed.
             bytes += item.Key.Bytes.Length + item.Value.Length;
-            if (i > 0) bytes += ItemBytes;
+            if (i > 0) bytes += ItemOverheadBytes;
             if (item.Tags.IsDefaultOrEmpty) continue;
             foreach (ReadOnlyMemory<byte> tag in item.Tags) bytes += tag.Length;
         }
@@ -121,45 +121,45 @@ internal sealed class Peer : IPeer
         return bytes <= maxBytes;
     }
 
-    private async ValueTask<PeerReply> AskInBulkAsync(
+    private async ValueTask<PeerReply> SendBulkAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try
         {
-            PeerReply reply = await _bulk.AskAsync(request, timeout, cancellationToken);
-            ThrowIfMiscounted(request, reply);
-            _observer?.Replied(reply);
+            PeerReply reply = await _bulk.CallAsync(request, timeout, cancellationToken);
+            ThrowIfWrongResultCount(request, reply);
+            _observer?.OnReply(reply);
             return reply;
         }
-        catch (PeerException fault)
+        catch (PeerException exception)
         {
-            _observer?.Failed(fault);
+            _observer?.OnFailure(exception);
             throw;
         }
     }
 
-    /// <inheritdoc cref="LaneClient.ParkedFetch"/>
+    /// <inheritdoc cref="ClientConnection.DeferredReplyFetcher"/>
     private async ValueTask<PeerReply> FetchAsync(
-        ulong ticket, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        ulong replyId, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try
         {
-            PeerReply reply = await _bulk.FetchAsync(ticket, timeout, cancellationToken);
-            ThrowIfMiscounted(request, reply);
+            PeerReply reply = await _bulk.FetchAsync(replyId, timeout, cancellationToken);
+            ThrowIfWrongResultCount(request, reply);
             return reply;
         }
-        catch (PeerException fault)
+        catch (PeerException exception)
         {
-            throw new PeerException(fault.Failure, fault.Message, fault) { WasOfReply = true };
+            throw new PeerException(exception.Failure, exception.Message, exception) { IsReplyFailure = true };
         }
     }
 
-    private void ThrowIfMiscounted(PeerRequest request, PeerReply reply)
+    private void ThrowIfWrongResultCount(PeerRequest request, PeerReply reply)
     {
         if (reply.Results.Length != request.Items.Length)
         {
             reply.Dispose();
-            throw PeerFailureText.WrongCount(_member, reply.Results.Length, request.Items.Length);
+            throw PeerExceptionFactory.WrongResultCount(_member, reply.Results.Length, request.Items.Length);
         }
     }
 }

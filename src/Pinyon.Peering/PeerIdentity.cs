@@ -23,19 +23,19 @@ internal sealed class PeerIdentity : IDisposable
     /// </summary>
     private const int MaxFileBytes = 1 << 20;
 
-    private readonly WatchedFiles<Credentials> _credentials;
+    private readonly FileReloader<PeerCredentials> _credentials;
 
     private PeerIdentity(
-        string[] files, Func<byte[][], Credentials> read, ILoggerFactory? loggers, TimeProvider time) =>
-        _credentials = new WatchedFiles<Credentials>(
+        string[] files, Func<byte[][], PeerCredentials> read, ILoggerFactory? loggers, TimeProvider time) =>
+        _credentials = new FileReloader<PeerCredentials>(
             files, ReadFile, read, (loggers ?? NullLoggerFactory.Instance).CreateLogger<PeerIdentity>(), time);
 
     private static byte[] ReadFile(string path)
     {
         using FileStream file = File.OpenRead(path);
         using var content = new MemoryStream();
-        byte[] piece = new byte[16 << 10];
-        while (content.Length <= MaxFileBytes && file.Read(piece) is > 0 and var count) content.Write(piece, 0, count);
+        byte[] buffer = new byte[16 << 10];
+        while (content.Length <= MaxFileBytes && file.Read(buffer) is > 0 and var count) content.Write(buffer, 0, count);
         return content.Length <= MaxFileBytes
             ? content.ToArray()
             : throw new InvalidDataException($"{path} is longer than {MaxFileBytes} bytes");
@@ -78,8 +78,8 @@ internal sealed class PeerIdentity : IDisposable
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentNullException.ThrowIfNull(files);
         return new(
-            [files.Certificate, files.Key, files.Authority],
-            read => AuthorityCredentials.Read(name, read[0], read[1], read[2]),
+            [files.Certificate, files.Key, files.CaCertificate],
+            read => CaCredentials.Read(name, read[0], read[1], read[2]),
             loggers,
             time ?? TimeProvider.System);
     }
@@ -91,18 +91,18 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for accepting a peer connection or an HTTP/2 bulk connection. The client must present a
     /// member's certificate.
     /// </summary>
-    internal SslServerAuthenticationOptions ForServer()
+    internal SslServerAuthenticationOptions CreateServerOptions()
     {
-        Credentials credentials = _credentials.Current;
+        PeerCredentials credentials = _credentials.Current;
         return new SslServerAuthenticationOptions
         {
-            ServerCertificateContext = credentials.Own,
+            ServerCertificateContext = credentials.LocalCertificate,
             ClientCertificateRequired = true,
             EnabledSslProtocols = PeerProtocols.Tls,
-            ApplicationProtocols = [PeerProtocols.Lane, SslApplicationProtocol.Http2],
+            ApplicationProtocols = [PeerProtocols.PeerConnection, SslApplicationProtocol.Http2],
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
-            CertificateChainPolicy = credentials.MakePolicy(),
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => Check(credentials, shown, chain, name: null),
+            CertificateChainPolicy = credentials.CreateChainPolicy(),
+            RemoteCertificateValidationCallback = (_, presented, chain, _) => ValidateRemoteCertificate(credentials, presented, chain, name: null),
         };
     }
 
@@ -110,19 +110,19 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for connecting to a member. The server's certificate must be issued for
     /// <paramref name="name"/>, or for any member if the name is null.
     /// </summary>
-    internal SslClientAuthenticationOptions ForClient(string? name, SslApplicationProtocol protocol)
+    internal SslClientAuthenticationOptions CreateClientOptions(string? name, SslApplicationProtocol protocol)
     {
-        Credentials credentials = _credentials.Current;
+        PeerCredentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
         {
             // The host name (SNI) would be sent unencrypted. The validation callback checks the name instead.
             TargetHost = "",
-            ClientCertificateContext = credentials.Own,
+            ClientCertificateContext = credentials.LocalCertificate,
             EnabledSslProtocols = PeerProtocols.Tls,
             ApplicationProtocols = [protocol],
             AllowTlsResume = false,
-            CertificateChainPolicy = credentials.MakePolicy(),
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => Check(credentials, shown, chain, name),
+            CertificateChainPolicy = credentials.CreateChainPolicy(),
+            RemoteCertificateValidationCallback = (_, presented, chain, _) => ValidateRemoteCertificate(credentials, presented, chain, name),
         };
     }
 
@@ -130,14 +130,14 @@ internal sealed class PeerIdentity : IDisposable
     /// <exception cref="AuthenticationException">
     /// The certificate does not belong to a member, or not to the member <paramref name="name"/>.
     /// </exception>
-    private static bool Check(Credentials credentials, X509Certificate? shown, X509Chain? chain, string? name)
+    private static bool ValidateRemoteCertificate(PeerCredentials credentials, X509Certificate? presented, X509Chain? chain, string? name)
     {
-        if (shown is not X509Certificate2 certificate || chain is null)
+        if (presented is not X509Certificate2 certificate || chain is null)
         {
             throw new AuthenticationException("the peer presented no certificate");
         }
 
-        IReadOnlyList<string> names = credentials.FindNames(certificate, chain);
+        IReadOnlyList<string> names = credentials.GetVerifiedNames(certificate, chain);
         return name is null || names.Contains(name, StringComparer.OrdinalIgnoreCase)
             ? true
             : throw new AuthenticationException($"its certificate is for {string.Join(", ", names)}");

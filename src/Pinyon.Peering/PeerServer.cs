@@ -40,14 +40,14 @@ internal sealed class PeerServer : IAsyncDisposable
     /// </summary>
     private const int MaxCalls = 2_000;
 
-    private readonly LanePort _port;
+    private readonly PeerPortContext _context;
     private readonly PeeringOptions _options;
-    private readonly KnownAddresses _members;
-    private readonly Places<ConnectionContext> _places;
-    private readonly CallPlaces _calls = new(MaxCalls);
+    private readonly MemberAddressCache _memberAddresses;
+    private readonly PeerPortLimiter<ConnectionContext> _connectionLimiter;
+    private readonly BulkCallLimiter _callLimiter = new(MaxCalls);
     private readonly PeerApplication _application;
     private readonly KestrelServer _kestrel;
-    private PeerDoor? _door;
+    private PeerListener? _listener;
 
     /// <summary>Creates the server. Call <see cref="StartAsync"/> to start listening.</summary>
     /// <param name="node">The node that handles the requests.</param>
@@ -61,7 +61,7 @@ internal sealed class PeerServer : IAsyncDisposable
     public PeerServer(
         PinyonNode node, IPEndPoint endpoint, PeeringOptions? options = null, ILoggerFactory? loggers = null)
         : this(
-            HandlerOf(node),
+            GetHandler(node),
             node.Budgets,
             endpoint,
             options ?? new(),
@@ -69,7 +69,7 @@ internal sealed class PeerServer : IAsyncDisposable
             node.Membership as GossipMembership)
     {
         Members = () => node.Members;
-        node.ReadPort = () => Statistics;
+        node.ReadPeerPortStatistics = () => Statistics;
     }
 
     internal PeerServer(
@@ -81,21 +81,21 @@ internal sealed class PeerServer : IAsyncDisposable
         GossipMembership? gossip = null)
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        Parked = new ParkedReplies(options.TimeProvider);
+        DeferredReplies = new DeferredReplyStore(options.TimeProvider);
         // Suppress exceptions from the logger, which would terminate the listener's thread.
-        var logger = new QuietLogger(loggers.CreateLogger<PeerDoor>());
-        _port = new LanePort(handler, Parked, logger, options.TimeProvider)
+        var logger = new NonThrowingLogger(loggers.CreateLogger<PeerListener>());
+        _context = new PeerPortContext(handler, DeferredReplies, logger, options.TimeProvider)
         {
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
         };
         _options = options;
-        _members = new KnownAddresses(() => Members(), options.TimeProvider);
-        _places = new Places<ConnectionContext>(
+        _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider);
+        _connectionLimiter = new PeerPortLimiter<ConnectionContext>(
             options.MaxConnections, connection => IsMember(connection.RemoteEndPoint));
         _application = new PeerApplication(
-            new BulkService(handler, Parked, budgets, options, loggers.CreateLogger<BulkService>()),
+            new BulkService(handler, DeferredReplies, budgets, options, loggers.CreateLogger<BulkService>()),
             loggers);
-        _kestrel = new KestrelServer(Options.Create(OptionsFor(endpoint)), new Doors(this), loggers);
+        _kestrel = new KestrelServer(Options.Create(CreateKestrelOptions(endpoint)), new ListenerFactory(this), loggers);
         EndPoint = endpoint;
     }
 
@@ -109,21 +109,21 @@ internal sealed class PeerServer : IAsyncDisposable
     /// The current connection counts and memory usage of the peer port, and the totals of closed connections and
     /// rejected requests.
     /// </summary>
-    public PortStatistics Statistics => new()
+    public PeerPortStatistics Statistics => new()
     {
-        Arriving = _door?.Arriving ?? 0,
-        Lanes = _door?.Lanes ?? 0,
-        Connections = _places.Count,
-        Closed = _port.Closed.Value,
-        Refused = _port.Refused.Value,
-        ParkedReplies = Parked.Count,
-        LaneBytes = _port.Memory.Bytes,
+        PendingConnections = _listener?.PendingConnectionCount ?? 0,
+        PeerConnections = _listener?.PeerConnectionCount ?? 0,
+        BulkConnections = _connectionLimiter.Count,
+        Closed = _context.Closed.Value,
+        Refused = _context.Refused.Value,
+        DeferredReplies = DeferredReplies.Count,
+        BufferedBytes = _context.Memory.Bytes,
     };
 
     /// <summary>
     /// The replies that were too large for a peer connection and are waiting to be fetched over a bulk connection.
     /// </summary>
-    internal ParkedReplies Parked { get; }
+    internal DeferredReplyStore DeferredReplies { get; }
 
     /// <summary>
     /// Returns the current members. Without TLS, connections from their addresses get priority when the connection
@@ -134,7 +134,7 @@ internal sealed class PeerServer : IAsyncDisposable
     /// <summary>
     /// A socket that is already listening on the endpoint, or null to create one when the server starts.
     /// </summary>
-    internal Socket? Listener { get; init; }
+    internal Socket? ListenSocket { get; init; }
 
     /// <summary>Starts listening for connections from other members.</summary>
     /// <exception cref="IOException">The address is already in use.</exception>
@@ -153,10 +153,10 @@ internal sealed class PeerServer : IAsyncDisposable
                     + $"{nameof(PeeringOptions.InsecurePeers)}.");
             }
 
-            IdentityLog.Insecure(_port.Logger, EndPoint);
+            IdentityLog.Insecure(_context.Logger, EndPoint);
         }
 
-        _members.Refresh();
+        _memberAddresses.Refresh();
         return _kestrel.StartAsync(_application, cancellationToken);
     }
 
@@ -174,16 +174,16 @@ internal sealed class PeerServer : IAsyncDisposable
         await StopAsync(new CancellationToken(canceled: true));
         _kestrel.Dispose();
         await _application.DisposeAsync();
-        Parked.Dispose();
+        DeferredReplies.Dispose();
     }
 
-    private static IPeerHandler HandlerOf(PinyonNode node)
+    private static IPeerHandler GetHandler(PinyonNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
         return node.Handler;
     }
 
-    private KestrelServerOptions OptionsFor(IPEndPoint endpoint)
+    private KestrelServerOptions CreateKestrelOptions(IPEndPoint endpoint)
     {
         var options = new KestrelServerOptions
         {
@@ -192,7 +192,7 @@ internal sealed class PeerServer : IAsyncDisposable
             AllowAlternateSchemes = true,
             ApplicationServices = _application.Services,
         };
-        options.Limits.Http2.MaxStreamsPerConnection = CallPlaces.MostOfOne;
+        options.Limits.Http2.MaxStreamsPerConnection = BulkCallLimiter.MaxCallsPerConnection;
         options.Limits.Http2.InitialConnectionWindowSize = BulkClient.ConnectionWindow;
         options.Limits.Http2.InitialStreamWindowSize = BulkClient.StreamWindow;
         options.Listen(endpoint, listen =>
@@ -205,15 +205,15 @@ internal sealed class PeerServer : IAsyncDisposable
 
     private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection)
     {
-        using CallPlaces.Part calls = _calls.Open();
-        var cancelled = new CancelledCalls(connection);
-        connection.Features.Set(calls);
-        connection.Features.Set(cancelled);
-        connection.Transport = new WatchedTransport(connection.Transport, calls, cancelled);
-        if (_places.Take(connection) is { } leaving)
+        using BulkCallLimiter.ConnectionQuota callQuota = _callLimiter.AddConnection();
+        var resetGuard = new RapidResetGuard(connection);
+        connection.Features.Set(callQuota);
+        connection.Features.Set(resetGuard);
+        connection.Transport = new ThrottledHttp2Transport(connection.Transport, callQuota, resetGuard);
+        if (_connectionLimiter.Admit(connection) is { } evicted)
         {
-            _port.Closed.Add(1);
-            leaving.Abort(new ConnectionAbortedException("There are too many connections."));
+            _context.Closed.Add(1);
+            evicted.Abort(new ConnectionAbortedException("There are too many connections."));
         }
 
         try
@@ -222,7 +222,7 @@ internal sealed class PeerServer : IAsyncDisposable
         }
         finally
         {
-            _places.GiveBack(connection);
+            _connectionLimiter.Release(connection);
         }
     }
 
@@ -230,21 +230,21 @@ internal sealed class PeerServer : IAsyncDisposable
     /// Returns whether a connection counts as a member's for the connection limit. With TLS, every established
     /// connection does; without TLS, the remote address must be a member's.
     /// </summary>
-    private bool IsMember(EndPoint? from) => _options.Identity is not null || _members.Contains(from);
+    private bool IsMember(EndPoint? remoteEndPoint) => _options.Identity is not null || _memberAddresses.Contains(remoteEndPoint);
 
     /// <summary>
-    /// Makes Kestrel accept its HTTP/2 connections from a <see cref="PeerDoor"/> instead of opening its own socket.
+    /// Makes Kestrel accept its HTTP/2 connections from a <see cref="PeerListener"/> instead of opening its own socket.
     /// </summary>
-    private sealed class Doors(PeerServer server) : IConnectionListenerFactory
+    private sealed class ListenerFactory(PeerServer server) : IConnectionListenerFactory
     {
         public ValueTask<IConnectionListener> BindAsync(
             EndPoint endpoint, CancellationToken cancellationToken = default)
         {
-            var door = new PeerDoor(
-                (IPEndPoint)endpoint, server._port, server._options, server.IsMember, server.Listener);
-            server._door = door;
-            server.EndPoint = (IPEndPoint)door.EndPoint;
-            return new(door);
+            var listener = new PeerListener(
+                (IPEndPoint)endpoint, server._context, server._options, server.IsMember, server.ListenSocket);
+            server._listener = listener;
+            server.EndPoint = (IPEndPoint)listener.EndPoint;
+            return new(listener);
         }
     }
 }

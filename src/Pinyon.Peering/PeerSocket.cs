@@ -13,14 +13,14 @@ namespace Pinyon.Peering;
 internal static class PeerSocket
 {
     /// <summary>Connects to a peer port and performs the TLS handshake if <paramref name="identity"/> is set.</summary>
-    /// <param name="to">The address of the peer port.</param>
+    /// <param name="address">The address of the peer port.</param>
     /// <param name="identity">The credentials for mutual TLS, or null for an unencrypted connection.</param>
     /// <param name="name">The member name that the server must authenticate as, or null to accept any member.</param>
     /// <param name="protocol">The application protocol to negotiate with ALPN.</param>
     /// <param name="cancellationToken">Cancels the connection attempt.</param>
     /// <returns>A stream that owns the connection.</returns>
     public static async ValueTask<Stream> ConnectAsync(
-        HostPort to,
+        HostPort address,
         PeerIdentity? identity,
         string? name,
         SslApplicationProtocol protocol,
@@ -30,11 +30,11 @@ internal static class PeerSocket
         SslStream? encrypted = null;
         try
         {
-            await socket.ConnectAsync(to.Host, to.Port, cancellationToken);
+            await socket.ConnectAsync(address.Host, address.Port, cancellationToken);
             var plain = new NetworkStream(socket, ownsSocket: true);
             if (identity is null) return plain;
             encrypted = new SslStream(plain);
-            await encrypted.AuthenticateAsClientAsync(identity.ForClient(name, protocol), cancellationToken);
+            await encrypted.AuthenticateAsClientAsync(identity.CreateClientOptions(name, protocol), cancellationToken);
             return encrypted;
         }
         catch

@@ -28,9 +28,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 
     private readonly PeeringOptions _options;
-    private readonly LaneOptions _lanes;
+    private readonly PeerConnectionOptions _connectionOptions;
     // Always uses the system clock, not the one in the options, because it measures how long real threads are blocked.
-    private readonly LaneWatch _watch = new(TimeProvider.System);
+    private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private readonly ConcurrentDictionary<Peer, bool> _peers = [];
     private readonly GossipClient _gossip;
 
@@ -58,11 +58,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
         Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider);
         _options = options;
         _gossip = new GossipClient(options, FindPeer);
-        _lanes = new LaneOptions
+        _connectionOptions = new PeerConnectionOptions
         {
             ConnectTimeout = options.ConnectTimeout,
             MaxMessageBytes = options.MaxMessageBytes,
-            KeepAlive = KeepAlive,
+            KeepAliveTimeout = KeepAlive,
             Identity = options.Identity,
             Time = options.TimeProvider,
         };
@@ -75,7 +75,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     MessageBudgets IPeerTransport.Budgets => Budgets;
 
     /// <summary>The number of member clients that this transport has created and that have not been disposed.</summary>
-    internal int Peers => _peers.Count;
+    internal int PeerCount => _peers.Count;
 
     /// <summary>Creates a membership provider that discovers members by gossiping over their peer ports.</summary>
     /// <remarks>
@@ -88,27 +88,27 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     {
         ArgumentNullException.ThrowIfNull(gossip);
         ILogger logger = (loggers ?? NullLoggerFactory.Instance).CreateLogger<GossipMembership>();
-        ulong instance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+        ulong runId = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         return new GossipMembership(
-            gossip with { Self = gossip.Self with { Instance = instance } }, _gossip, _options.TimeProvider, logger);
+            gossip with { Self = gossip.Self with { RunId = runId } }, _gossip, _options.TimeProvider, logger);
     }
 
     /// <summary>Closes all connections. Pending requests fail as unreachable.</summary>
     public void Dispose()
     {
         foreach (Peer peer in _peers.Keys) peer.Dispose();
-        _watch.Dispose();
+        _watchdog.Dispose();
     }
 
     /// <inheritdoc/>
-    public ValueTask<Member?> AskAsync(HostPort address, CancellationToken cancellationToken) =>
-        new HelloProbe(_lanes).AskAsync(address, cancellationToken);
+    public ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
+        new HelloProbe(_connectionOptions).ProbeAsync(address, cancellationToken);
 
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
-        Action<LaneClient> carry = lane => new LaneReader(lane, member, _lanes, _watch).Start();
-        var peer = new Peer(member, _lanes, carry, new BulkClient(member, _options, Budgets), observer, Forget);
+        Action<ClientConnection> startConnection = connection => new ClientConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
+        var peer = new Peer(member, _connectionOptions, startConnection, new BulkClient(member, _options, Budgets), observer, RemovePeer);
         _peers[peer] = true;
         return peer;
     }
@@ -117,11 +117,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     {
         foreach ((Peer peer, _) in _peers)
         {
-            if (peer.Serves(receiver)) return peer;
+            if (peer.IsClientFor(receiver)) return peer;
         }
 
         return null;
     }
 
-    private void Forget(Peer peer) => _peers.TryRemove(peer, out _);
+    private void RemovePeer(Peer peer) => _peers.TryRemove(peer, out _);
 }

@@ -4,7 +4,7 @@ namespace Pinyon.Server;
 /// The cache operations that the server's front ends (the HTTP APIs and the shell) can perform on one cache group. It
 /// hides the cluster from them: any node serves any key.
 /// </summary>
-internal sealed class Keyspace(Group group)
+internal sealed class Keyspace(CacheGroup group)
 {
     /// <summary>
     /// The entry flag that marks a value as JSON text. A value without this flag is treated as a plain string.

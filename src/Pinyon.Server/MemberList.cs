@@ -7,16 +7,16 @@ namespace Pinyon.Server;
 /// </summary>
 internal sealed class MemberList(PinyonNode node, ServerOptions options)
 {
-    public string OwnName => node.Self.Name;
+    public string LocalName => node.Self.Name;
 
     /// <summary>The members that are alive or suspect, sorted by name.</summary>
-    public IEnumerable<Member> Living => node.Membership.Current.Members.Where(member => member.IsLiving);
+    public IEnumerable<Member> LiveMembers => node.Membership.Current.Members.Where(member => member.IsLive);
 
     /// <summary>
     /// The names of the live members, followed by the names of the members that the configuration expects. A name can
     /// occur twice.
     /// </summary>
-    public IEnumerable<string> Names => Living.Select(member => member.Name).Concat(options.ExpectedMembers);
+    public IEnumerable<string> KnownNames => LiveMembers.Select(member => member.Name).Concat(options.ExpectedMembers);
 
     /// <inheritdoc cref="PinyonNode.PingAsync"/>
     public Task<bool> PingAsync(string name, CancellationToken cancellationToken) =>

@@ -17,17 +17,17 @@ if (configuration.Text is { } text)
 
 if (configuration.Health is { } health)
 {
-    return await HealthProbe.AskAsync(health, Console.Out) ? ExitCodes.Ok : ExitCodes.NotReady;
+    return await HealthProbe.CheckAsync(health, Console.Out) ? ExitCodes.Ok : ExitCodes.NotReady;
 }
 
 if (configuration.Options is not { } options)
 {
-    return Refuse(configuration.Faults);
+    return PrintStartupErrors(configuration.Faults);
 }
 
 if (options.OnlyChecks)
 {
-    return await LoaderCheck.PrintAsync(options, Console.Out, TimeProvider.System);
+    return await LoaderChecker.RunCheckCommandAsync(options, Console.Out, TimeProvider.System);
 }
 
 try
@@ -36,16 +36,16 @@ try
     using var systemd = SystemdNotifier.Start(app.Lifetime, app.Logger);
     return await ServerHost.RunAsync(app);
 }
-catch (Exception exception) when (StartFaults.Of(exception).Count > 0)
+catch (Exception exception) when (StartupErrors.GetMessages(exception).Count > 0)
 {
-    return Refuse(StartFaults.Of(exception));
+    return PrintStartupErrors(StartupErrors.GetMessages(exception));
 }
 
-static int Refuse(IEnumerable<string> faults)
+static int PrintStartupErrors(IEnumerable<string> errors)
 {
-    foreach (string fault in faults)
+    foreach (string error in errors)
     {
-        Console.Error.WriteLine($"pinyon-server: {fault}");
+        Console.Error.WriteLine($"pinyon-server: {error}");
     }
 
     Console.Error.WriteLine("pinyon-server: not started; --help lists the settings.");

@@ -46,18 +46,18 @@ internal static class ServerHost
     internal static WebApplication Build(ServerOptions options, TimeProvider time)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        var connections = new ConnectionQueue(options.MaxConnections);
-        var start = new StartLog(options.LogLevel);
+        var connections = new ClientConnectionLimiter(options.MaxConnections);
+        var startupFilter = new StartupLogFilter(options.LogLevel);
         ConfigureLogging(builder.Logging, options);
-        start.Filter(builder.Logging);
+        startupFilter.AddTo(builder.Logging);
         ConfigureServices(builder.Services, options, time);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, options));
         builder.Services.AddSingleton(connections).AddConnectionLimit(connections);
 
         WebApplication app = builder.Build();
-        app.Lifetime.ApplicationStarted.Register(start.End);
-        app.Run(FrontEndOf(app.Services, options));
+        app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
+        app.Run(CreateRequestHandler(app.Services, options));
         return app;
     }
 
@@ -79,8 +79,8 @@ internal static class ServerHost
         try
         {
             await app.StartAsync();
-            await Task.WhenAll(app.Services.GetServices<ICompanion>()
-                .Select(companion => companion.RunAsync(app.Lifetime.ApplicationStopping)));
+            await Task.WhenAll(app.Services.GetServices<IServerTask>()
+                .Select(task => task.RunAsync(app.Lifetime.ApplicationStopping)));
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
@@ -90,27 +90,27 @@ internal static class ServerHost
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await app.Services.GetRequiredService<PeerPort>().LeaveAsync();
+        await app.Services.GetRequiredService<NodeHostedService>().LeaveAsync();
         await app.StopAsync();
         var node = app.Services.GetRequiredService<PinyonNode>();
-        return node.Membership is IJoinedMembership { NameTaken.IsCancellationRequested: true }
+        return node.Membership is IJoinableMembershipProvider { NameConflict.IsCancellationRequested: true }
             ? ExitCodes.BadConfiguration
             : ExitCodes.Ok;
     }
 
-    private static RequestDelegate FrontEndOf(IServiceProvider services, ServerOptions options)
+    private static RequestDelegate CreateRequestHandler(IServiceProvider services, ServerOptions options)
     {
-        var dialects = services.GetRequiredService<HttpDialects>();
+        var routeTable = services.GetRequiredService<HttpRouteTable>();
         var logger = services.GetRequiredService<ILogger<HttpFrontEnd>>();
-        var access = services.GetRequiredService<ClientAccess>();
-        var all = new HttpFrontEnd(logger, access, Traced(dialects.Routes));
-        if (options.ApiPort is not { } apiPort) return all.AnswerAsync;
-        var apiFrontEnd = new HttpFrontEnd(logger, access, Traced(dialects.ApiPortRoutes));
-        return context => (IsAt(apiPort, context.Connection) ? apiFrontEnd : all).AnswerAsync(context);
+        var access = services.GetRequiredService<TokenAuthenticator>();
+        var mainFrontEnd = new HttpFrontEnd(logger, access, WithTracing(routeTable.Routes));
+        if (options.ApiPort is not { } apiPort) return mainFrontEnd.HandleAsync;
+        var apiFrontEnd = new HttpFrontEnd(logger, access, WithTracing(routeTable.ApiPortRoutes));
+        return context => (IsAcceptedBy(apiPort, context.Connection) ? apiFrontEnd : mainFrontEnd).HandleAsync(context);
 
-        HttpRoute[] Traced(HttpRoute[] routes) => options.Otlp is null ? routes : [.. routes.Select(RequestTraces.Of)];
+        HttpRoute[] WithTracing(HttpRoute[] routes) => options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)];
 
-        static bool IsAt(BindAddress listener, ConnectionInfo connection) =>
+        static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
             listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));
     }
 
@@ -119,20 +119,20 @@ internal static class ServerHost
         services.AddSingleton<IReadOnlyDictionary<string, Keyspace>>(provider =>
             provider.GetRequiredService<ServerGroups>().All.ToFrozenDictionary(
                 group => group.Name,
-                group => new Keyspace(provider.GetRequiredService<PinyonNode>().Group(group.Name)),
+                group => new Keyspace(provider.GetRequiredService<PinyonNode>().GetGroup(group.Name)),
                 StringComparer.Ordinal));
         services.AddSingleton(options.Dialects);
-        services.AddSingleton(new RequestBodies((int)options.MaxBodyBytes, BodiesShare(options), time));
-        services.AddSingleton<LongAnswer>();
+        services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
+        services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
-        services.AddSingleton<OperatorRoutes>();
-        services.AddSingleton<HttpDialects>();
-        if (options.ExpectedMembers.Count > 0) services.AddSingleton<ICompanion, RegistrationLog>();
+        services.AddSingleton<AdminRoutes>();
+        services.AddSingleton<HttpRouteTable>();
+        if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;
-        services.AddSingleton(Terminal.Open()).AddSingleton<ShellCommands>().AddSingleton<ICompanion, NodeShell>();
+        services.AddSingleton(Terminal.Open()).AddSingleton<ShellInterpreter>().AddSingleton<IServerTask, NodeShell>();
     }
 
-    private static long BodiesShare(ServerOptions options) =>
+    private static long GetRequestBodyBudget(ServerOptions options) =>
         Math.Max(2 * options.MaxBodyBytes, options.MemoryBytes / 4);
 
     private static void ConfigureServices(IServiceCollection services, ServerOptions options, TimeProvider time)
@@ -142,23 +142,23 @@ internal static class ServerHost
         services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         services.AddSingleton<ServerGroups>();
         // Register before the node, so that warnings are logged before the node's startup, which can take seconds.
-        services.AddHostedService<LifeLog>();
+        services.AddHostedService<LifetimeLog>();
         services.AddPinyon(options.Describe);
         services.AddOptions<PinyonOptions>().Configure<ServerGroups>(
             (pinyon, groups) => groups.All.ToList().ForEach(pinyon.Groups.Add));
         AddMembership(services, options, time);
-        services.AddSingleton(provider => new ClientAccess(
-            options.HttpSecurity.TokensFile, provider.GetRequiredService<ILogger<ClientAccess>>(), time));
+        services.AddSingleton(provider => new TokenAuthenticator(
+            options.HttpSecurity.TokensFile, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time));
         if (options.HttpSecurity.Certificate is { } certificate)
         {
-            services.AddSingleton(provider => new HttpCertificate(
-                certificate, provider.GetRequiredService<ILogger<HttpCertificate>>(), time));
+            services.AddSingleton(provider => new HttpsCertificateProvider(
+                certificate, provider.GetRequiredService<ILogger<HttpsCertificateProvider>>(), time));
         }
 
         AddFrontEnds(services, options, time);
-        services.AddHostedService<HeapTrim>();
-        services.AddHostedService<LoaderCheck>();
-        services.AddSingleton<Heartbeats>();
+        services.AddHostedService<HeapTrimmer>();
+        services.AddHostedService<LoaderChecker>();
+        services.AddSingleton<HeartbeatScheduler>();
     }
 
     /// <summary>
@@ -169,18 +169,18 @@ internal static class ServerHost
     {
         if (options.MembersFile is { } file)
         {
-            services.AddSingleton<IMembership>(provider => new FileMembership(
+            services.AddSingleton<IMembershipProvider>(provider => new FileMembership(
                 file, options.Members, time, provider.GetRequiredService<ILogger<FileMembership>>()));
         }
         else if (options.Dns is { } name)
         {
-            services.AddSingleton<IMembership>(provider => new DnsMembership(
+            services.AddSingleton<IMembershipProvider>(provider => new DnsMembership(
                 options.Members[0], name, provider.GetRequiredService<PeerTransport>(),
                 provider.GetRequiredService<ILoggerFactory>(), time));
         }
         else if (options.Etcd is { } etcd)
         {
-            services.AddSingleton<IMembership>(provider => new EtcdMembership(
+            services.AddSingleton<IMembershipProvider>(provider => new EtcdMembership(
                 options.Members[0], etcd, provider.GetRequiredService<PeerTransport>(),
                 provider.GetRequiredService<ILoggerFactory>(), time));
         }
@@ -197,13 +197,13 @@ internal static class ServerHost
         // creates an activity and a logging scope per request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
-        if (options.Otlp is { } otlp) OtlpExport.Add(logging, otlp, options.Name);
+        if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, options.Name);
 
         // Wrap every logger provider in a rate limiter, so that clients cannot flood the log.
         foreach (var provider in logging.Services.Where(each => each.ServiceType == typeof(ILoggerProvider)).ToList())
         {
             logging.Services.Remove(provider);
-            logging.Services.AddSingleton<ILoggerProvider>(services => new StrangersLog(
+            logging.Services.AddSingleton<ILoggerProvider>(services => new RateLimitedLoggerProvider(
                 (ILoggerProvider)(provider.ImplementationFactory?.Invoke(services)
                     ?? ActivatorUtilities.CreateInstance(services, provider.ImplementationType!)),
                 services.GetRequiredService<TimeProvider>()));
@@ -222,32 +222,32 @@ internal static class ServerHost
             return;
         }
 
-        logging.Services.AddSingleton<ConsoleFormatter, TextLog>();
-        logging.AddConsole(console => console.FormatterName = TextLog.FormatName);
+        logging.Services.AddSingleton<ConsoleFormatter, TextLogFormatter>();
+        logging.AddConsole(console => console.FormatterName = TextLogFormatter.FormatName);
     }
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerOptions options)
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodies enforces its own minimum data rate.
+        kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodyReader enforces its own minimum data rate.
         kestrel.Limits.MaxRequestLineSize = MaxRequestLine;
         kestrel.Limits.MaxRequestBufferSize = MaxRequestLine;
         kestrel.Limits.MaxResponseBufferSize = MaxResponseBuffer;
         kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
         kestrel.Limits.KeepAliveTimeout = IdleTimeout;
         kestrel.Listen(options.Http.ToEndPoint(), Configure);
-        if (options.ApiPort is { } api) kestrel.Listen(api.ToEndPoint(), Configure);
+        if (options.ApiPort is { } apiEndpoint) kestrel.Listen(apiEndpoint.ToEndPoint(), Configure);
 
         void Configure(ListenOptions listen)
         {
             // Allow only HTTP/1.1. With HTTP/2, one connection could have a hundred concurrent requests and bypass the
             // connection limit.
             listen.Protocols = HttpProtocols.Http1;
-            listen.GiveBackPlaces();
-            kestrel.ApplicationServices.GetRequiredService<Heartbeats>().Use(listen);
-            kestrel.ApplicationServices.GetService<HttpCertificate>()?.Use(listen);
-            listen.AnswerHalfClosed(); // Add this after TLS, because it has to wrap the decrypted stream.
+            listen.UseConnectionPermits();
+            kestrel.ApplicationServices.GetRequiredService<HeartbeatScheduler>().ConfigureEndpoint(listen);
+            kestrel.ApplicationServices.GetService<HttpsCertificateProvider>()?.ConfigureEndpoint(listen);
+            listen.UseHalfCloseSupport(); // Add this after TLS, because it has to wrap the decrypted stream.
         }
     }
 }

@@ -11,15 +11,15 @@ namespace Pinyon.Store;
 /// <param name="ExpiresAt">
 /// The time at which the time to live ends, in milliseconds on the caller's clock, or 0 for no time to live.
 /// </param>
-/// <param name="Idle">The time to idle in milliseconds, or 0 for none.</param>
+/// <param name="TimeToIdle">The time to idle in milliseconds, or 0 for none.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct EntryInfo(long Length, ulong Version, uint Flags, long ExpiresAt, long Idle)
+internal readonly record struct EntryInfo(long Length, ulong Version, uint Flags, long ExpiresAt, long TimeToIdle)
 {
     /// <summary>
-    /// A caller-defined bit that was written with the value (see <see cref="WriteOptions.Mark"/>). The store does not
+    /// A caller-defined bit that was written with the value (see <see cref="WriteOptions.IsMarked"/>). The store does not
     /// interpret it.
     /// </summary>
-    public bool Mark { get; init; }
+    public bool IsMarked { get; init; }
 
     /// <summary>
     /// Whether the record is a tombstone, which marks a removed key until <see cref="ExpiresAt"/>. Only scans that

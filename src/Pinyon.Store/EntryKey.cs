@@ -14,7 +14,7 @@ internal readonly ref struct EntryKey
     /// The key is empty or longer than <see cref="MaxLength"/>.
     /// </exception>
     public EntryKey(ReadOnlySpan<byte> bytes)
-        : this(bytes, KeyHash.Of(bytes))
+        : this(bytes, KeyHash.Compute(bytes))
     {
     }
 
@@ -32,7 +32,7 @@ internal readonly ref struct EntryKey
     {
         ArgumentOutOfRangeException.ThrowIfZero(bytes.Length, nameof(bytes));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, MaxLength, nameof(bytes));
-        Debug.Assert(hash == KeyHash.Of(bytes), "The hash is of different bytes or from another process.");
+        Debug.Assert(hash == KeyHash.Compute(bytes), "The hash is of different bytes or from another process.");
         Bytes = bytes;
         Hash = hash;
     }

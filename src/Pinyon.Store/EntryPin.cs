@@ -9,17 +9,17 @@ namespace Pinyon.Store;
 /// <remarks>Dispose the pin promptly, because the store cannot reuse pinned memory.</remarks>
 internal sealed class EntryPin : IDisposable
 {
-    private readonly PieceMemory[] _pieces;
+    private readonly SegmentMemory[] _segments;
     private readonly uint _entry;
     private IValueOwner? _owner;
 
-    internal EntryPin(IValueOwner owner, uint entry, PieceMemory[] pieces, in EntryInfo info)
+    internal EntryPin(IValueOwner owner, uint entry, SegmentMemory[] segments, in EntryInfo info)
     {
         _owner = owner;
         _entry = entry;
-        _pieces = pieces;
+        _segments = segments;
         Info = info;
-        Pieces = Array.ConvertAll(pieces, piece => (ReadOnlyMemory<byte>)piece.Memory);
+        Segments = Array.ConvertAll(segments, segment => (ReadOnlyMemory<byte>)segment.Memory);
     }
 
     /// <summary>The entry's metadata at the time it was pinned.</summary>
@@ -29,13 +29,13 @@ internal sealed class EntryPin : IDisposable
     /// The bytes of the value, in order, as segments of up to 64 KiB. The segments must not be used after
     /// <see cref="Dispose"/>.
     /// </summary>
-    public IReadOnlyList<ReadOnlyMemory<byte>> Pieces { get; }
+    public IReadOnlyList<ReadOnlyMemory<byte>> Segments { get; }
 
     /// <summary>Unpins the value, so that the store may move or free its memory.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _owner, null) is not { } owner) return;
-        Array.ForEach(_pieces, piece => ((IDisposable)piece).Dispose());
+        Array.ForEach(_segments, segment => ((IDisposable)segment).Dispose());
         owner.Unpin(_entry);
     }
 }

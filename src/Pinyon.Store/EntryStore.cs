@@ -25,11 +25,11 @@ internal sealed class EntryStore : IDisposable
     // ranges of all shards are therefore ordered by hash, so a hash value can serve as a scan cursor that stays valid
     // while the indexes grow and shrink.
     private readonly int _shardBits;
-    private readonly SharedParts _shared;
+    private readonly SharedShardState _shared;
     private Shard[]? _shards;
     private ShardReader[]? _readers; // Each shard's reader, cached here to save one indirection per read.
-    private ScanPass? _sparePass;
-    private int _ticks;
+    private ScanBuffer? _cachedScanBuffer;
+    private int _expirationRound;
 
     /// <summary>Creates an empty store.</summary>
     /// <param name="options">The store's limits and eviction policy.</param>
@@ -40,7 +40,7 @@ internal sealed class EntryStore : IDisposable
     /// The budget exceeds the memory that is available on the machine or in the process's container.
     /// </exception>
     public EntryStore(StoreOptions options)
-        : this(Affordable(options), ShardPlan.CountFor(options, Environment.ProcessorCount))
+        : this(EnsureMemoryAvailable(options), ShardPlanner.GetShardCount(options, Environment.ProcessorCount))
     {
     }
 
@@ -51,14 +51,14 @@ internal sealed class EntryStore : IDisposable
     /// <param name="shardCount">The number of shards. Must be a power of two.</param>
     internal EntryStore(StoreOptions options, int shardCount)
     {
-        IReadOnlyList<string> faults = options.Validate();
-        if (faults.Count > 0) throw new ArgumentException(string.Join(' ', faults), nameof(options));
+        IReadOnlyList<string> errors = options.Validate();
+        if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
 
         // Use fewer shards if necessary, so that every shard can hold at least one entry.
         while (options.MaxEntries > 0 && shardCount > options.MaxEntries) shardCount /= 2;
         _shardBits = BitOperations.Log2((uint)shardCount);
-        _shared = new SharedParts(options);
-        _shards = ShardPlan.Make(options, shardCount, _shared);
+        _shared = new SharedShardState(options);
+        _shards = ShardPlanner.CreateShards(options, shardCount, _shared);
         _readers = Array.ConvertAll(_shards, shard => shard.Reader);
     }
 
@@ -66,7 +66,7 @@ internal sealed class EntryStore : IDisposable
     /// The memory that is currently available on the machine or in the process's container, in bytes. A new store's
     /// budget cannot exceed this amount.
     /// </summary>
-    public static long AvailableBytes => MemoryLeft.Here.Bytes;
+    public static long AvailableBytes => AvailableMemory.Current.Bytes;
 
     /// <summary>
     /// The store's current size and cumulative counters. The shards are read one after another, so the result is not an
@@ -78,7 +78,7 @@ internal sealed class EntryStore : IDisposable
         get
         {
             var total = new ShardCounters();
-            foreach (Shard shard in Shards) shard.AddTo(ref total);
+            foreach (Shard shard in Shards) shard.AddCountersTo(ref total);
             return total.ToStatistics();
         }
     }
@@ -94,7 +94,7 @@ internal sealed class EntryStore : IDisposable
     /// <param name="sink">Receives the value. Called only if the entry exists.</param>
     /// <returns>Whether the entry was found.</returns>
     /// <exception cref="ArgumentException">
-    /// The sink returned a buffer that is shorter than the value, and <see cref="IEntrySink.TakesFirstBytes"/> is
+    /// The sink returned a buffer that is shorter than the value, and <see cref="IEntrySink.AllowsTruncation"/> is
     /// false.
     /// </exception>
     public ReadStatus Read<TSink>(scoped EntryKey key, long now, ref TSink sink)
@@ -103,7 +103,7 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ThrowIfDefault(key);
         ShardReader[] readers = _readers ?? throw new ObjectDisposedException(nameof(EntryStore));
-        ShardReader reader = readers[NumberAt(key.Hash)];
+        ShardReader reader = readers[GetShardIndex(key.Hash)];
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
         GC.KeepAlive(reader); // The read uses native memory that is unmapped once the shard is garbage collected.
         return status;
@@ -131,8 +131,8 @@ internal sealed class EntryStore : IDisposable
         scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, StoreOptions.MaxValueBytesLimit, nameof(value));
-        ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
-        return ShardOf(key).Write(key, value, in options, now);
+        ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        return GetShard(key).Write(key, value, in options, now);
     }
 
     /// <summary>
@@ -146,22 +146,22 @@ internal sealed class EntryStore : IDisposable
     /// <param name="key">The key. Its bytes are copied.</param>
     /// <param name="length">The length of the value in bytes, 0 to <see cref="StoreOptions.MaxValueBytes"/>.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
-    /// <param name="draft">On success, the uncommitted entry, which the caller must commit or dispose.</param>
+    /// <param name="uncommitted">On success, the uncommitted entry, which the caller must commit or dispose.</param>
     /// <returns>
-    /// <see cref="DraftStatus.Begun"/>, <see cref="DraftStatus.TooLarge"/> or <see cref="DraftStatus.Busy"/>.
+    /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/> or <see cref="BeginWriteStatus.Busy"/>.
     /// </returns>
-    public DraftStatus Draft(scoped EntryKey key, long length, long now, out EntryDraft? draft)
+    public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, StoreOptions.MaxValueBytesLimit);
-        return ShardOf(key).Large.Begin(key, length, now, out draft);
+        return GetShard(key).LargeValues.BeginWrite(key, length, now, out uncommitted);
     }
 
     /// <summary>
-    /// Commits an entry that was started with <see cref="Draft"/>, which makes its value visible to readers.
+    /// Commits an entry that was started with <see cref="BeginWrite"/>, which makes its value visible to readers.
     /// </summary>
-    /// <param name="draft">
+    /// <param name="uncommitted">
     /// A completely filled entry from this store. If the result is <see cref="WriteStatus.Stored"/>, the store takes
     /// over the entry. Otherwise the caller still owns it.
     /// </param>
@@ -173,22 +173,22 @@ internal sealed class EntryStore : IDisposable
     /// </returns>
     /// <exception cref="ArgumentException">The value is incomplete, or the entry belongs to another store.</exception>
     /// <exception cref="ObjectDisposedException">The entry was already committed or disposed.</exception>
-    public WriteResult Write(EntryDraft draft, scoped in WriteOptions options, long now)
+    public WriteResult Write(UncommittedEntry uncommitted, scoped in WriteOptions options, long now)
     {
-        ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
-        LargeValues owner = ShardOf(draft.HashedKey).Large;
-        if (draft.Owner != owner)
+        ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        LargeValueAccessor owner = GetShard(uncommitted.HashedKey).LargeValues;
+        if (uncommitted.Owner != owner)
         {
-            throw new ArgumentException("The uncommitted entry belongs to another store.", nameof(draft));
+            throw new ArgumentException("The uncommitted entry belongs to another store.", nameof(uncommitted));
         }
 
-        long missing = draft.Length - draft.Written;
+        long missing = uncommitted.Length - uncommitted.BytesWritten;
         if (missing != 0)
         {
-            throw new ArgumentException($"The value is incomplete: {missing} bytes are missing.", nameof(draft));
+            throw new ArgumentException($"The value is incomplete: {missing} bytes are missing.", nameof(uncommitted));
         }
 
-        return owner.Publish(draft, in options, now);
+        return owner.Commit(uncommitted, in options, now);
     }
 
     /// <summary>
@@ -209,7 +209,7 @@ internal sealed class EntryStore : IDisposable
     public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        return ShardOf(key).Large.TryPin(key, now, out pin);
+        return GetShard(key).LargeValues.TryPin(key, now, out pin);
     }
 
     /// <summary>
@@ -224,11 +224,11 @@ internal sealed class EntryStore : IDisposable
     /// <returns>
     /// False if the key has no entry with that version, or the range extends past the end of the value.
     /// </returns>
-    public bool TryReadPart(scoped EntryKey key, ulong version, long start, scoped Span<byte> target, long now)
+    public bool TryReadRange(scoped EntryKey key, ulong version, long start, scoped Span<byte> target, long now)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(start);
-        return ShardOf(key).Large.TryReadPart(key, version, start, target, now);
+        return GetShard(key).LargeValues.TryReadRange(key, version, start, target, now);
     }
 
     /// <summary>
@@ -240,7 +240,7 @@ internal sealed class EntryStore : IDisposable
     /// succeed. This prevents a member that missed the removal from resurrecting the value. A tombstone is also left
     /// for a key that had no entry, unless the condition requires an entry. Tombstones use at most 1/64 of the budget.
     /// Beyond that limit, the oldest tombstones are dropped, and each raises its key's tombstone watermark to its
-    /// version (see <see cref="FloorAt"/>).
+    /// version (see <see cref="GetWatermark"/>).
     /// </remarks>
     /// <param name="key">The key to remove.</param>
     /// <param name="options">
@@ -255,13 +255,13 @@ internal sealed class EntryStore : IDisposable
     /// <exception cref="ArgumentOutOfRangeException">A time is negative, or the condition is unknown.</exception>
     public WriteResult Remove(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
-        return ShardOf(key).Remove(key, in options, now);
+        ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        return GetShard(key).Remove(key, in options, now);
     }
 
     /// <summary>
     /// Sets an existing entry's version, time to live and time to idle. The time to idle starts now. The value, the
-    /// flags and <see cref="EntryInfo.Mark"/> are unchanged.
+    /// flags and <see cref="EntryInfo.IsMarked"/> are unchanged.
     /// </summary>
     /// <param name="key">The key of the entry to change.</param>
     /// <param name="options">The new version and expiration, and the condition for the change.</param>
@@ -273,10 +273,10 @@ internal sealed class EntryStore : IDisposable
     /// fields.
     /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">A time is negative, or the condition is unknown.</exception>
-    public WriteResult Expire(scoped EntryKey key, scoped in WriteOptions options, long now)
+    public WriteResult SetExpiration(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        ThrowIfInvalid(now, options.ExpiresAt, options.Idle, options.When);
-        return ShardOf(key).Expire(key, in options, now);
+        ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        return GetShard(key).SetExpiration(key, in options, now);
     }
 
     /// <summary>
@@ -293,15 +293,15 @@ internal sealed class EntryStore : IDisposable
     /// </param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="sink">Receives the entries.</param>
-    /// <param name="withTombstones">
+    /// <param name="includeTombstones">
     /// Whether to visit tombstones too, which have <see cref="EntryInfo.IsTombstone"/> set.
     /// </param>
     /// <returns>The cursor for the next call, or 0 if the scan is complete.</returns>
-    public ulong Scan<TSink>(ulong cursor, int count, long now, ref TSink sink, bool withTombstones = false)
+    public ulong Scan<TSink>(ulong cursor, int count, long now, ref TSink sink, bool includeTombstones = false)
         where TSink : IScanSink, allows ref struct
     {
-        var every = new EveryEntry(withTombstones);
-        return Scan(cursor, count, now, ref every, ref sink);
+        var allEntries = new AllEntriesFilter(includeTombstones);
+        return Scan(cursor, count, now, ref allEntries, ref sink);
     }
 
     /// <summary>
@@ -311,7 +311,7 @@ internal sealed class EntryStore : IDisposable
     /// <remarks>
     /// The guarantees are the same as for an unfiltered scan. One scan can serve several consumers, because the filter
     /// returns the set of consumers that want each entry. Entries are visited in hash order. To process the most
-    /// frequently read keys first, start with <see cref="Hottest"/>.
+    /// frequently read keys first, start with <see cref="GetHotKeys"/>.
     /// </remarks>
     /// <param name="cursor">0 to start a scan; otherwise the cursor that the previous call returned.</param>
     /// <param name="count">
@@ -328,16 +328,16 @@ internal sealed class EntryStore : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        ScanPass pass = Interlocked.Exchange(ref _sparePass, null) ?? new ScanPass();
+        ScanBuffer buffer = Interlocked.Exchange(ref _cachedScanBuffer, null) ?? new ScanBuffer();
         do
         {
-            count -= ShardAt(cursor).Scan(ref cursor, now, ref filter, pass);
-            pass.Visit(now, ref sink);
+            count -= GetShardAt(cursor).Scan(ref cursor, now, ref filter, buffer);
+            buffer.Visit(now, ref sink);
         }
         while (cursor != 0 && count > 0);
 
-        pass.End();
-        _sparePass = pass;
+        buffer.End();
+        _cachedScanBuffer = buffer;
         return cursor;
     }
 
@@ -347,12 +347,12 @@ internal sealed class EntryStore : IDisposable
     /// </summary>
     /// <param name="count">The maximum number of keys to return. Each shard can report about 30 keys.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
-    public IReadOnlyList<HotKey> Hottest(int count, long now)
+    public IReadOnlyList<HotKey> GetHotKeys(int count, long now)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         List<HotKey> hottest = [];
-        foreach (Shard shard in Shards) shard.AddHottest(count, now, hottest);
+        foreach (Shard shard in Shards) shard.CollectHotKeys(count, now, hottest);
         return [.. hottest.OrderByDescending(key => key.ReadsPerSecond).Take(count)];
     }
 
@@ -367,17 +367,17 @@ internal sealed class EntryStore : IDisposable
     /// <returns>
     /// The number of steps taken. A result below <paramref name="maxWork"/> means that no expired entries remain.
     /// </returns>
-    public int Tick(long now, int maxWork)
+    public int RemoveExpired(long now, int maxWork)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(maxWork);
         Shard[] shards = Shards;
         // Start at a different shard on each call, so that no shard is starved.
-        int first = Interlocked.Increment(ref _ticks);
+        int first = Interlocked.Increment(ref _expirationRound);
         int work = 0;
         for (int i = 0; i < shards.Length && work < maxWork; i++)
         {
-            work += shards[(first + i) & (shards.Length - 1)].Reclaim(now, maxWork - work);
+            work += shards[(first + i) & (shards.Length - 1)].RemoveExpired(now, maxWork - work);
         }
 
         return work;
@@ -388,27 +388,27 @@ internal sealed class EntryStore : IDisposable
     /// <paramref name="version"/> are rejected.
     /// </summary>
     /// <remarks>Existing entries are not affected, regardless of their version. A watermark never decreases.</remarks>
-    /// <param name="floor">The index of the watermark, from 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
+    /// <param name="index">The index of the watermark, from 0 to <see cref="StoreOptions.WatermarkCount"/> − 1.</param>
     /// <param name="version">The new watermark. A version below the current watermark has no effect.</param>
-    public void RaiseFloor(int floor, ulong version)
+    public void RaiseWatermark(int index, ulong version)
     {
-        ThrowIfNoFloor(floor);
-        _shared.Floors.Raise(floor, version);
+        ThrowIfInvalidWatermarkIndex(index);
+        _shared.Watermarks.Raise(index, version);
     }
 
     /// <summary>
     /// Returns a tombstone watermark: the version at or below which writes under <see cref="Condition.IfNewer"/> are
     /// rejected. Returns 0 if the watermark was never raised.
     /// </summary>
-    /// <param name="floor">The index of the watermark, from 0 to <see cref="StoreOptions.Floors"/> − 1.</param>
-    public ulong FloorAt(int floor)
+    /// <param name="index">The index of the watermark, from 0 to <see cref="StoreOptions.WatermarkCount"/> − 1.</param>
+    public ulong GetWatermark(int index)
     {
-        ThrowIfNoFloor(floor);
-        return _shared.Floors.At(floor);
+        ThrowIfInvalidWatermarkIndex(index);
+        return _shared.Watermarks.Get(index);
     }
 
-    /// <inheritdoc cref="StoreOptions.Floors"/>
-    public int Floors => _shared.Floors.Count;
+    /// <inheritdoc cref="StoreOptions.WatermarkCount"/>
+    public int WatermarkCount => _shared.Watermarks.Count;
 
     /// <summary>
     /// Removes all entries and releases the store's memory. Later calls throw <see cref="ObjectDisposedException"/>.
@@ -421,7 +421,7 @@ internal sealed class EntryStore : IDisposable
         Array.ForEach(shards, shard => shard.Close());
         // If pins or uncommitted entries still use the memory, a finalizer frees it after the last of them is garbage
         // collected.
-        if (Array.Exists(shards, shard => shard.IsHeld)) return;
+        if (Array.Exists(shards, shard => shard.HasHeldEntries)) return;
         Array.ForEach(shards, shard => shard.Dispose());
     }
 
@@ -430,46 +430,46 @@ internal sealed class EntryStore : IDisposable
     /// locked while it is checked.
     /// </summary>
     /// <returns>One message for each inconsistency.</returns>
-    internal IReadOnlyList<string> Check()
+    internal IReadOnlyList<string> CheckConsistency()
     {
-        List<string> faults = [];
-        foreach (Shard shard in Shards) shard.Check(faults);
-        return faults;
+        List<string> errors = [];
+        foreach (Shard shard in Shards) shard.CheckConsistency(errors);
+        return errors;
     }
 
-    private static StoreOptions Affordable(StoreOptions options)
+    private static StoreOptions EnsureMemoryAvailable(StoreOptions options)
     {
-        MemoryLeft.Here.ThrowIfLessThan(options.BudgetBytes);
+        AvailableMemory.Current.ThrowIfLessThan(options.BudgetBytes);
         return options;
     }
 
-    private static void ThrowIfInvalid(long now, long expiresAt, long idle, Condition when)
+    private static void ThrowIfInvalid(long now, long expiresAt, long timeToIdle, Condition when)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(expiresAt);
-        ArgumentOutOfRangeException.ThrowIfNegative(idle);
+        ArgumentOutOfRangeException.ThrowIfNegative(timeToIdle);
         ArgumentOutOfRangeException.ThrowIfGreaterThan((byte)when, (byte)Condition.IfNewer, nameof(when));
     }
 
-    private void ThrowIfNoFloor(int floor)
+    private void ThrowIfInvalidWatermarkIndex(int index)
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(floor);
-        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(floor, _shared.Floors.Count);
+        ArgumentOutOfRangeException.ThrowIfNegative(index);
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(index, _shared.Watermarks.Count);
     }
 
-    private Shard ShardOf(scoped EntryKey key)
+    private Shard GetShard(scoped EntryKey key)
     {
         ThrowIfDefault(key);
-        return ShardAt(key.Hash);
+        return GetShardAt(key.Hash);
     }
 
     // The EntryKey constructor rejects an empty key, but default(EntryKey) bypasses the constructor.
     private static void ThrowIfDefault(scoped EntryKey key) =>
         ArgumentOutOfRangeException.ThrowIfZero(key.Bytes.Length, nameof(key));
 
-    private Shard ShardAt(ulong position) => Shards[NumberAt(position)];
+    private Shard GetShardAt(ulong position) => Shards[GetShardIndex(position)];
 
     // Returns the index of the shard for a hash: its top _shardBits bits. The shift is done in two steps because C#
     // treats a shift by 64 as a shift by 0.
-    private int NumberAt(ulong position) => (int)(position >> 1 >> (63 - _shardBits));
+    private int GetShardIndex(ulong position) => (int)(position >> 1 >> (63 - _shardBits));
 }

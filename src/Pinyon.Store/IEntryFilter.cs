@@ -13,5 +13,5 @@ internal interface IEntryFilter
     /// <param name="key">The entry's key. Valid only during this call.</param>
     /// <param name="info">The metadata of the entry or tombstone (see <see cref="EntryInfo.IsTombstone"/>).</param>
     /// <returns>One bit for each of up to 32 consumers that share the scan, or 0 to skip the entry.</returns>
-    uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info);
+    uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info);
 }

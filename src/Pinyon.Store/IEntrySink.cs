@@ -14,7 +14,7 @@ internal interface IEntrySink
     /// Whether <see cref="Reserve"/> may return a buffer that is shorter than the value, to receive only the value's
     /// first bytes. If false (the default), a short buffer makes the read throw.
     /// </summary>
-    static virtual bool TakesFirstBytes => false;
+    static virtual bool AllowsTruncation => false;
 
     /// <summary>
     /// Returns the buffer into which the store copies the value. A concurrent write can cause several calls during one
@@ -23,7 +23,7 @@ internal interface IEntrySink
     /// <param name="info">The entry's metadata.</param>
     /// <returns>
     /// A buffer of at least <see cref="EntryInfo.Length"/> bytes, which is filled from its start; an empty span to skip
-    /// the copy; or a shorter buffer if <see cref="TakesFirstBytes"/> is true.
+    /// the copy; or a shorter buffer if <see cref="AllowsTruncation"/> is true.
     /// </returns>
     Span<byte> Reserve(scoped in EntryInfo info);
 

@@ -13,31 +13,31 @@ internal static class KeyHash
     // with XOR. Each multiplication consumes 16 bytes of the key; the last 16 bytes may overlap the preceding ones. The
     // length is mixed in last, so keys that differ only in length get different hashes. The secrets are random per
     // process, so an attacker who chooses keys cannot make them collide in one bucket.
-    private static readonly ulong Secret0 = Draw(0x9E37_79B9_7F4A_7C15);
-    private static readonly ulong Secret1 = Draw(0xD1B5_4A32_D192_ED03);
-    private static readonly ulong Secret2 = Draw(0x8CB9_2BA7_2F3D_8DD7);
+    private static readonly ulong Secret0 = CreateSecret(0x9E37_79B9_7F4A_7C15);
+    private static readonly ulong Secret1 = CreateSecret(0xD1B5_4A32_D192_ED03);
+    private static readonly ulong Secret2 = CreateSecret(0x8CB9_2BA7_2F3D_8DD7);
 
     /// <summary>
     /// The name of an <see cref="AppContext"/> switch that replaces the random hash seeds with constants, so that
     /// simulation runs are reproducible.
     /// </summary>
-    private const string IsFixed = "Pinyon.Store.FixedHashes";
+    private const string FixedHashesSwitch = "Pinyon.Store.FixedHashes";
 
-    public static ulong Of(ReadOnlySpan<byte> key)
+    public static ulong Compute(ReadOnlySpan<byte> key)
     {
         ulong state = Secret0;
         int length = key.Length;
         if (length > 16)
         {
             ReadOnlySpan<byte> last = key[^16..];
-            for (; key.Length > 16; key = key[16..]) state = Fold(Word(key) ^ Secret1, Word(key[8..]) ^ state);
+            for (; key.Length > 16; key = key[16..]) state = Fold(ReadUInt64(key) ^ Secret1, ReadUInt64(key[8..]) ^ state);
             key = last;
         }
 
         (ulong low, ulong high) = key.Length switch
         {
-            >= 8 => (Word(key), Word(key[^8..])),
-            >= 4 => (HalfWord(key), HalfWord(key[^4..])),
+            >= 8 => (ReadUInt64(key), ReadUInt64(key[^8..])),
+            >= 4 => (ReadUInt32(key), ReadUInt32(key[^4..])),
             > 0 => (((ulong)key[0] << 16) | ((ulong)key[key.Length >> 1] << 8) | key[^1], 0UL),
             _ => (0UL, 0UL),
         };
@@ -51,17 +51,17 @@ internal static class KeyHash
         return high ^ low;
     }
 
-    private static ulong Word(ReadOnlySpan<byte> bytes) => MemoryMarshal.Read<ulong>(bytes);
+    private static ulong ReadUInt64(ReadOnlySpan<byte> bytes) => MemoryMarshal.Read<ulong>(bytes);
 
-    private static ulong HalfWord(ReadOnlySpan<byte> bytes) => MemoryMarshal.Read<uint>(bytes);
+    private static ulong ReadUInt32(ReadOnlySpan<byte> bytes) => MemoryMarshal.Read<uint>(bytes);
 
     // Returns a random secret, or the given constant if the fixed-hashes switch is set. The secret is odd, so it is
     // never zero and multiplying by it loses no information.
-    private static ulong Draw(ulong known)
+    private static ulong CreateSecret(ulong fixedSecret)
     {
-        if (AppContext.TryGetSwitch(IsFixed, out bool isFixed) && isFixed) return known;
+        if (AppContext.TryGetSwitch(FixedHashesSwitch, out bool isFixed) && isFixed) return fixedSecret;
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(bytes);
-        return Word(bytes) | 1;
+        return ReadUInt64(bytes) | 1;
     }
 }

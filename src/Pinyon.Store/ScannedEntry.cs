@@ -4,18 +4,18 @@ namespace Pinyon.Store;
 internal readonly ref struct ScannedEntry
 {
     /// <summary>The maximum length of a value that <see cref="TryReadValue"/> can copy: 64 KiB.</summary>
-    public const int MaxCopiedValue = 64 << 10;
+    public const int MaxCopiedValueBytes = 64 << 10;
 
-    private readonly IScanSource _source;
+    private readonly IScanValueSource _source;
     private readonly long _now;
 
-    internal ScannedEntry(IScanSource source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint readers, long now)
+    internal ScannedEntry(IScanValueSource source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint consumerMask, long now)
     {
         _source = source;
         _now = now;
         Key = key;
         Info = info;
-        Readers = readers;
+        ConsumerMask = consumerMask;
     }
 
     /// <summary>The key's bytes.</summary>
@@ -25,10 +25,10 @@ internal readonly ref struct ScannedEntry
     public EntryInfo Info { get; }
 
     /// <summary>
-    /// The bit mask that <see cref="IEntryFilter.Readers"/> returned: one bit for each scan consumer that wants this
+    /// The bit mask that <see cref="IEntryFilter.GetConsumerMask"/> returned: one bit for each scan consumer that wants this
     /// entry.
     /// </summary>
-    public uint Readers { get; }
+    public uint ConsumerMask { get; }
 
     /// <summary>Copies the entry's current value. The read does not count as an access.</summary>
     /// <param name="value">
@@ -38,7 +38,7 @@ internal readonly ref struct ScannedEntry
     /// The metadata that matches <paramref name="value"/>, which may be newer than <see cref="Info"/>.
     /// </param>
     /// <returns>
-    /// False if the entry no longer exists, or its value is longer than <see cref="MaxCopiedValue"/>. Use
+    /// False if the entry no longer exists, or its value is longer than <see cref="MaxCopiedValueBytes"/>. Use
     /// <see cref="EntryStore.TryPin"/> for larger values.
     /// </returns>
     public bool TryReadValue(out ReadOnlySpan<byte> value, out EntryInfo info) =>

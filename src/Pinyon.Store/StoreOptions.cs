@@ -15,7 +15,7 @@ internal sealed record StoreOptions
     public const long MinBudgetBytes = 64 << 10;
 
     /// <summary>The maximum length of a value in any store: 64 MiB.</summary>
-    public const int MaxValueBytesLimit = EntryLayout.MaxValue;
+    public const int MaxValueBytesLimit = EntryLayout.MaxValueLength;
 
     /// <summary>
     /// The maximum memory for keys, values and all bookkeeping, in bytes. Must be at least
@@ -65,14 +65,14 @@ internal sealed record StoreOptions
     /// when a tombstone is dropped before it expires. More watermarks reject fewer delayed writes, but each uses 8
     /// bytes of the budget. Together they may use at most a quarter of the budget.
     /// </remarks>
-    public int Floors { get; init; } = 1;
+    public int WatermarkCount { get; init; } = 1;
 
     /// <summary>
-    /// A function that maps a key to the index of its tombstone watermark, from 0 to <see cref="Floors"/> − 1. Required
+    /// A function that maps a key to the index of its tombstone watermark, from 0 to <see cref="WatermarkCount"/> − 1. Required
     /// only if there are several watermarks. The function is called while a lock is held, so it must depend only on the
     /// key's bytes, not throw, and not call the store.
     /// </summary>
-    public Func<ReadOnlySpan<byte>, int>? FloorOf { get; init; }
+    public Func<ReadOnlySpan<byte>, int>? WatermarkSelector { get; init; }
 
     /// <summary>Validates the options.</summary>
     /// <returns>
@@ -81,42 +81,42 @@ internal sealed record StoreOptions
     /// </returns>
     public IReadOnlyList<string> Validate()
     {
-        List<string> faults = [];
+        List<string> errors = [];
         if (BudgetBytes < MinBudgetBytes)
         {
-            faults.Add($"{nameof(BudgetBytes)} must be at least {MinBudgetBytes}, but is {BudgetBytes}.");
+            errors.Add($"{nameof(BudgetBytes)} must be at least {MinBudgetBytes}, but is {BudgetBytes}.");
         }
 
         if (MaxValueBytes is < 1 or > MaxValueBytesLimit)
         {
-            faults.Add($"{nameof(MaxValueBytes)} must be 1 to {MaxValueBytesLimit}, but is {MaxValueBytes}.");
+            errors.Add($"{nameof(MaxValueBytes)} must be 1 to {MaxValueBytesLimit}, but is {MaxValueBytes}.");
         }
 
-        if (!Enum.IsDefined(Eviction)) faults.Add($"{nameof(Eviction)} is not a known policy: {(int)Eviction}.");
+        if (!Enum.IsDefined(Eviction)) errors.Add($"{nameof(Eviction)} is not a known policy: {(int)Eviction}.");
 
-        if (MaxEntries < 0) faults.Add($"{nameof(MaxEntries)} must not be negative, but is {MaxEntries}.");
+        if (MaxEntries < 0) errors.Add($"{nameof(MaxEntries)} must not be negative, but is {MaxEntries}.");
 
         if (MidpointOldPercent is < 5 or > 95)
         {
-            faults.Add($"{nameof(MidpointOldPercent)} must be 5 to 95, but is {MidpointOldPercent}.");
+            errors.Add($"{nameof(MidpointOldPercent)} must be 5 to 95, but is {MidpointOldPercent}.");
         }
 
         if (MidpointOldTime < TimeSpan.Zero || MidpointOldTime > TimeSpan.FromDays(1))
         {
-            faults.Add($"{nameof(MidpointOldTime)} must be between zero and one day, but is {MidpointOldTime}.");
+            errors.Add($"{nameof(MidpointOldTime)} must be between zero and one day, but is {MidpointOldTime}.");
         }
 
         long maxCount = Math.Max(BudgetBytes, MinBudgetBytes) / sizeof(ulong) / 4;
-        if (Floors < 1 || Floors > maxCount)
+        if (WatermarkCount < 1 || WatermarkCount > maxCount)
         {
-            faults.Add($"{nameof(Floors)} must be 1 to {maxCount} for this budget, but is {Floors}.");
+            errors.Add($"{nameof(WatermarkCount)} must be 1 to {maxCount} for this budget, but is {WatermarkCount}.");
         }
 
-        if (Floors > 1 && FloorOf is null)
+        if (WatermarkCount > 1 && WatermarkSelector is null)
         {
-            faults.Add($"{nameof(FloorOf)} is required when there are {Floors} tombstone watermarks.");
+            errors.Add($"{nameof(WatermarkSelector)} is required when there are {WatermarkCount} tombstone watermarks.");
         }
 
-        return faults;
+        return errors;
     }
 }

@@ -9,7 +9,7 @@ namespace Pinyon.Store;
 /// <remarks>
 /// Every written entry is either still stored or was removed for one of four reasons: <c>Entries = Writes − Replaced −
 /// Removed − Expired − Evicted</c>. An expired entry counts as stored until an operation encounters it or
-/// <see cref="EntryStore.Tick"/> removes it.
+/// <see cref="EntryStore.RemoveExpired"/> removes it.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StoreStatistics

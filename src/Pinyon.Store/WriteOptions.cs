@@ -14,11 +14,11 @@ namespace Pinyon.Store;
 /// The time at which the time to live ends, in milliseconds on the clock that the caller passes as <c>now</c>, or 0 for
 /// no time to live. A time in the past is valid and expires the entry immediately.
 /// </param>
-/// <param name="Idle">
+/// <param name="TimeToIdle">
 /// The time to idle: how long the entry lives after its last access, in milliseconds, or 0 for no limit.
 /// </param>
 /// <param name="When">The condition under which the operation is applied.</param>
-/// <param name="Expected">
+/// <param name="ExpectedVersion">
 /// With <see cref="Condition.IfVersion"/>, the version that the entry must have. With <see cref="Condition.IfNewer"/>,
 /// the writer asserts that it has seen all removals below this version, so a lower tombstone watermark is ignored.
 /// </param>
@@ -27,13 +27,13 @@ internal readonly record struct WriteOptions(
     ulong Version,
     uint Flags = 0,
     long ExpiresAt = 0,
-    long Idle = 0,
+    long TimeToIdle = 0,
     Condition When = Condition.Always,
-    ulong Expected = 0)
+    ulong ExpectedVersion = 0)
 {
     /// <summary>
     /// A caller-defined bit that is stored in the entry's header at no memory cost. An expiration change keeps the
     /// existing bit.
     /// </summary>
-    public bool Mark { get; init; }
+    public bool IsMarked { get; init; }
 }

@@ -8,15 +8,15 @@ namespace Pinyon.Testing;
 /// the whole cluster.
 /// </summary>
 /// <param name="loader">The loader that produces the values.</param>
-public sealed class CountingLoader(Loader loader) : IGroupLoader
+public sealed class CountingLoader(CacheLoader loader) : IGroupLoader
 {
     private readonly ConcurrentDictionary<CacheKey, int> _calls = new();
 
     /// <summary>Creates a counting loader from a function that returns text. The text is encoded as UTF-8.</summary>
-    /// <param name="valueOf">Returns the value for a key, or null if the key does not exist.</param>
-    public CountingLoader(Func<string, string?> valueOf)
+    /// <param name="getValue">Returns the value for a key, or null if the key does not exist.</param>
+    public CountingLoader(Func<string, string?> getValue)
         : this((key, _, _) => new(
-            valueOf($"{key}") is { } text ? LoadResult.Found(Encoding.UTF8.GetBytes(text)) : LoadResult.NotFound))
+            getValue($"{key}") is { } text ? LoadResult.Found(Encoding.UTF8.GetBytes(text)) : LoadResult.NotFound))
     {
     }
 
@@ -24,7 +24,7 @@ public sealed class CountingLoader(Loader loader) : IGroupLoader
     public int Count => _calls.Values.Sum();
 
     /// <summary>Returns the number of loads that have started for the given key.</summary>
-    public int CountOf(CacheKey key) => _calls.GetValueOrDefault(key);
+    public int GetCount(CacheKey key) => _calls.GetValueOrDefault(key);
 
     /// <inheritdoc/>
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)

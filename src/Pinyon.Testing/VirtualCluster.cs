@@ -26,18 +26,18 @@ public sealed class VirtualCluster
     /// The delay before a killed node is removed from the member list. It matches the earliest time at which gossip
     /// detects a failure.
     /// </summary>
-    private static readonly TimeSpan NoticeTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FailureDetectionDelay = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// How long <see cref="HealAsync"/> waits after links are restored, so that lost requests time out and fallback
     /// nodes deliver their hints to the owners.
     /// </summary>
-    private static readonly TimeSpan HealTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
 
     private readonly List<VirtualNode> _nodes = [];
-    private readonly List<VirtualNode> _listed = [];
-    private readonly HashSet<(VirtualNode From, VirtualNode To)> _cuts = [];
-    private readonly VirtualRun _run = (VirtualRun)SynchronizationContext.Current!;
+    private readonly List<VirtualNode> _members = [];
+    private readonly HashSet<(VirtualNode From, VirtualNode To)> _partitionedLinks = [];
+    private readonly VirtualTimeContext _run = (VirtualTimeContext)SynchronizationContext.Current!;
     private readonly ManualTimeProvider _time;
     private readonly InProcessTransport _network;
     private readonly Action<PinyonBuilder> _configure;
@@ -52,7 +52,7 @@ public sealed class VirtualCluster
     /// <summary>
     /// The running nodes, in the order in which they were started. Killed and stopped nodes are excluded.
     /// </summary>
-    public IReadOnlyList<VirtualNode> Nodes => [.. _nodes.Where(node => !node.HasEnded)];
+    public IReadOnlyList<VirtualNode> Nodes => [.. _nodes.Where(node => !node.IsStopped)];
 
     /// <summary>
     /// The cluster's virtual clock. Each node's services include a <see cref="TimeProvider"/> that follows this clock.
@@ -66,29 +66,29 @@ public sealed class VirtualCluster
     /// <param name="nodes">The initial number of nodes.</param>
     /// <param name="configure">Called for each node to add its groups and services.</param>
     /// <param name="test">The test to run. An exception from the test is rethrown.</param>
-    /// <param name="limit">The virtual time after which the test is considered hung, or null for two hours.</param>
+    /// <param name="timeout">The virtual time after which the test is considered hung, or null for two hours.</param>
     /// <exception cref="InvalidOperationException">
     /// The test hung, or used another thread outside <see cref="InRealTimeAsync(Func{Task})"/>.
     /// </exception>
     public static void Run(
-        int nodes, Action<PinyonBuilder> configure, Func<VirtualCluster, Task> test, TimeSpan? limit = null)
+        int nodes, Action<PinyonBuilder> configure, Func<VirtualCluster, Task> test, TimeSpan? timeout = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(nodes);
         ArgumentNullException.ThrowIfNull(configure);
         ArgumentNullException.ThrowIfNull(test);
-        TimeSpan most = limit ?? TimeSpan.FromHours(2);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(most, TimeSpan.Zero, nameof(limit));
+        TimeSpan testTimeout = timeout ?? TimeSpan.FromHours(2);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(testTimeout, TimeSpan.Zero, nameof(timeout));
         var time = new ManualTimeProvider();
-        VirtualRun.Run(time, most + TimeSpan.FromMinutes(1), () =>
-            new VirtualCluster(time, configure).RunAsync(nodes, test, most));
+        VirtualTimeContext.Run(time, testTimeout + TimeSpan.FromMinutes(1), () =>
+            new VirtualCluster(time, configure).RunAsync(nodes, test, testTimeout));
     }
 
     /// <summary>
     /// Returns the node that currently owns a key. A killed node remains the owner of its keys for five more seconds.
     /// </summary>
-    public VirtualNode OwnerOf(CacheKey key)
+    public VirtualNode GetOwner(CacheKey key)
     {
-        string owner = Nodes[0].Node.OwnerOf(key).Name;
+        string owner = Nodes[0].Node.GetOwner(key).Name;
         return _nodes.Single(node => node.Name == owner);
     }
 
@@ -108,19 +108,19 @@ public sealed class VirtualCluster
     /// Simulates a network partition that isolates a node: all messages between this node and the other nodes are
     /// dropped until <see cref="HealAsync"/> is called.
     /// </summary>
-    public void Cut(VirtualNode node)
+    public void Partition(VirtualNode node)
     {
-        foreach (VirtualNode other in _nodes.Where(other => other != node)) Cut(node, other);
+        foreach (VirtualNode other in _nodes.Where(other => other != node)) Partition(node, other);
     }
 
     /// <summary>
     /// Simulates a network partition between two nodes: all messages between them, in both directions, are dropped
     /// until <see cref="HealAsync"/> is called.
     /// </summary>
-    public void Cut(VirtualNode one, VirtualNode other)
+    public void Partition(VirtualNode first, VirtualNode other)
     {
-        _cuts.UnionWith([(Own(one), Own(other)), (other, one)]);
-        SetLinks();
+        _partitionedLinks.UnionWith([(EnsureInCluster(first), EnsureInCluster(other)), (other, first)]);
+        UpdateLinks();
     }
 
     /// <summary>
@@ -129,8 +129,8 @@ public sealed class VirtualCluster
     /// </summary>
     public void Freeze(VirtualNode node)
     {
-        Own(node).Clock.Freeze();
-        SetLinks();
+        EnsureInCluster(node).Clock.Freeze();
+        UpdateLinks();
     }
 
     /// <summary>
@@ -140,7 +140,7 @@ public sealed class VirtualCluster
     public void Delay(VirtualNode node, TimeSpan delay)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(delay, TimeSpan.Zero);
-        _network.Delays[Own(node).Member.Address] = delay;
+        _network.Delays[EnsureInCluster(node).Member.Address] = delay;
     }
 
     /// <summary>
@@ -149,17 +149,17 @@ public sealed class VirtualCluster
     /// </summary>
     public async Task HealAsync()
     {
-        _cuts.Clear();
+        _partitionedLinks.Clear();
         _network.Delays.Clear();
         foreach (VirtualNode node in Nodes) node.Clock.Thaw();
-        SetLinks();
+        UpdateLinks();
         foreach ((VirtualNode from, VirtualNode to) in Nodes.SelectMany(_ => Nodes, ValueTuple.Create))
         {
             while (!await from.Node.PingAsync(to.Name)) await StepAsync();
         }
 
-        await AdvanceAsync(HealTime);
-        await SettleAsync();
+        await AdvanceAsync(RecoveryTime);
+        await WaitForMigrationsAsync();
     }
 
     /// <summary>
@@ -168,8 +168,8 @@ public sealed class VirtualCluster
     /// </summary>
     public void Kill(VirtualNode node)
     {
-        End(Own(node));
-        _time.CreateTimer(_ => Drop(node), state: null, NoticeTime, Timeout.InfiniteTimeSpan);
+        MarkStopped(EnsureInCluster(node));
+        _time.CreateTimer(_ => RemoveFromMembership(node), state: null, FailureDetectionDelay, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>
@@ -177,10 +177,10 @@ public sealed class VirtualCluster
     /// </summary>
     public async Task StopAsync(VirtualNode node)
     {
-        await Own(node).Node.LeaveAsync();
-        Drop(node);
-        await SettleAsync();
-        End(node);
+        await EnsureInCluster(node).Node.LeaveAsync();
+        RemoveFromMembership(node);
+        await WaitForMigrationsAsync();
+        MarkStopped(node);
     }
 
     /// <summary>Starts a new node, and waits until the node's slots have been migrated to it.</summary>
@@ -191,17 +191,17 @@ public sealed class VirtualCluster
     public async Task<VirtualNode> AddAsync(Action<PinyonBuilder>? configure = null) =>
         (await StartAsync(1, configure ?? _configure))[0];
 
-    private async Task RunAsync(int nodes, Func<VirtualCluster, Task> test, TimeSpan limit)
+    private async Task RunAsync(int nodes, Func<VirtualCluster, Task> test, TimeSpan timeout)
     {
         try
         {
             await StartAsync(nodes, _configure);
             Task running = TestAsync();
-            await Task.WhenAny(running, AdvanceAsync(limit));
+            await Task.WhenAny(running, AdvanceAsync(timeout));
             if (!running.IsCompleted)
             {
                 throw new InvalidOperationException(
-                    $"The test did not complete within {limit} of virtual time. Increase its timeout, or wrap code "
+                    $"The test did not complete within {timeout} of virtual time. Increase its timeout, or wrap code "
                     + $"that needs real I/O or other threads in {nameof(InRealTimeAsync)}.");
             }
 
@@ -222,12 +222,12 @@ public sealed class VirtualCluster
         VirtualNode[] added = [.. Enumerable.Range(_nodes.Count + 1, count)
             .Select(number => new VirtualNode($"node{number}", _time, _network, configure))];
         _nodes.AddRange(added);
-        _listed.AddRange(added);
-        SetLinks();
-        Publish();
+        _members.AddRange(added);
+        UpdateLinks();
+        PublishMembership();
         foreach (VirtualNode node in added) _network.Listen(node.Member, node.Node.Handler);
         await Task.WhenAll(added.Select(node => node.Node.JoinAsync()));
-        await SettleAsync();
+        await WaitForMigrationsAsync();
         return added;
     }
 
@@ -235,54 +235,54 @@ public sealed class VirtualCluster
     /// Advances virtual time until no slot migration is in progress, or for at most one minute if injected faults block
     /// the migration.
     /// </summary>
-    private async Task SettleAsync()
+    private async Task WaitForMigrationsAsync()
     {
-        TimeSpan end = _time.Elapsed + TimeSpan.FromMinutes(1);
+        TimeSpan deadline = _time.Elapsed + TimeSpan.FromMinutes(1);
         do
         {
             await StepAsync();
         }
-        while (_time.Elapsed < end
-            && Nodes.Any(node => node.Node.Statistics.Handoff is not { SlotsLeaving: 0, SlotsAwaited: 0 }));
+        while (_time.Elapsed < deadline
+            && Nodes.Any(node => node.Node.Statistics.Migration is not { SlotsMigrating: 0, SlotsImporting: 0 }));
     }
 
     private Task StepAsync() => AdvanceAsync(TimeSpan.FromMilliseconds(100));
 
-    private VirtualNode Own(VirtualNode node) =>
+    private VirtualNode EnsureInCluster(VirtualNode node) =>
         _nodes.Contains(node)
             ? node
             : throw new ArgumentException("The node does not belong to this cluster.", nameof(node));
 
-    private void End(VirtualNode node)
+    private void MarkStopped(VirtualNode node)
     {
-        node.HasEnded = true;
+        node.IsStopped = true;
         Freeze(node);
     }
 
-    private void Drop(VirtualNode node)
+    private void RemoveFromMembership(VirtualNode node)
     {
-        if (_listed.Remove(node) && _listed.Count > 0) Publish();
+        if (_members.Remove(node) && _members.Count > 0) PublishMembership();
     }
 
-    private void Publish()
+    private void PublishMembership()
     {
-        var members = new MembershipSnapshot(_listed.Select(node => node.Member));
+        var members = new MembershipSnapshot(_members.Select(node => node.Member));
         foreach (VirtualNode node in Nodes) node.Members.Set(members);
     }
 
-    private void SetLinks()
+    private void UpdateLinks()
     {
         foreach ((VirtualNode from, VirtualNode to) in _nodes.SelectMany(_ => _nodes, ValueTuple.Create))
         {
-            _network.Set(from.Member, to.Member, LinkOf(from, to));
+            _network.SetLink(from.Member, to.Member, GetLinkState(from, to));
         }
     }
 
-    private InProcessLink LinkOf(VirtualNode from, VirtualNode to)
+    private InProcessLinkState GetLinkState(VirtualNode from, VirtualNode to)
     {
-        if (from.HasEnded || _cuts.Contains((from, to))) return InProcessLink.Silent;
-        if (to.HasEnded) return InProcessLink.Refused;
-        if (from.Clock.IsFrozen || to.Clock.IsFrozen) return InProcessLink.Held;
-        return InProcessLink.Up;
+        if (from.IsStopped || _partitionedLinks.Contains((from, to))) return InProcessLinkState.Silent;
+        if (to.IsStopped) return InProcessLinkState.Refused;
+        if (from.Clock.IsFrozen || to.Clock.IsFrozen) return InProcessLinkState.Held;
+        return InProcessLinkState.Up;
     }
 }

@@ -10,7 +10,7 @@ namespace Pinyon.Testing;
 /// </summary>
 public sealed class VirtualNode
 {
-    private const long UsualMemory = 32 << 20;
+    private const long DefaultMemoryBytes = 32 << 20;
 
     private readonly ServiceProvider _services;
 
@@ -21,10 +21,10 @@ public sealed class VirtualNode
         Members = new MutableMembership([Member]);
         Clock = new NodeTimeProvider(time);
         IServiceCollection services = new ServiceCollection().AddLogging();
-        configure(services.AddPinyon(static options => options.MemoryBytes = UsualMemory));
-        services.AddSingleton<TimeProvider>(Clock).PostConfigure<PinyonOptions>(options => Rewire(options, network));
+        configure(services.AddPinyon(static options => options.MemoryBytes = DefaultMemoryBytes));
+        services.AddSingleton<TimeProvider>(Clock).PostConfigure<PinyonOptions>(options => ApplyTestSettings(options, network));
         _services = services.BuildServiceProvider(validateScopes: true);
-        if (_services.GetServices<NodeKey>().Any(static key => key.Value is not null))
+        if (_services.GetServices<NodeServiceKey>().Any(static key => key.Value is not null))
         {
             throw new NotSupportedException(
                 "VirtualCluster does not support keyed nodes. Call AddPinyon without a key.");
@@ -40,7 +40,7 @@ public sealed class VirtualNode
     /// <summary>The service provider of this application instance. Hosted services are not started.</summary>
     /// <exception cref="InvalidOperationException">The node was killed or stopped.</exception>
     public IServiceProvider Services =>
-        HasEnded ? throw new InvalidOperationException($"{Name} was killed or stopped.") : _services;
+        IsStopped ? throw new InvalidOperationException($"{Name} was killed or stopped.") : _services;
 
     /// <summary>The <see cref="PinyonNode"/> that runs in this application instance.</summary>
     public PinyonNode Node => Get<PinyonNode>();
@@ -51,14 +51,14 @@ public sealed class VirtualNode
 
     internal NodeTimeProvider Clock { get; }
 
-    internal bool HasEnded { get; set; }
+    internal bool IsStopped { get; set; }
 
     /// <summary>Resolves a required service from this application instance's service provider.</summary>
     public T Get<T>()
         where T : notnull => Services.GetRequiredService<T>();
 
     /// <summary>Returns this node's cache group with the given name.</summary>
-    public Group Group(string name = PinyonNodeOptions.DefaultGroup) => Node.Group(name);
+    public CacheGroup GetGroup(string name = PinyonNodeOptions.DefaultGroup) => Node.GetGroup(name);
 
     /// <summary>Returns the node's <see cref="Name"/>.</summary>
     public override string ToString() => Name;
@@ -73,11 +73,11 @@ public sealed class VirtualNode
     /// Overrides all network, discovery and TLS options with in-process equivalents, so that a test can reuse the
     /// application's production configuration.
     /// </summary>
-    private void Rewire(PinyonOptions options, InProcessTransport network)
+    private void ApplyTestSettings(PinyonOptions options, InProcessTransport network)
     {
         Member = new Member(Name, $"{Member.Address}", options.Weight);
         (options.Name, options.Weight) = (Name, 1);
-        (options.Membership, options.Transport) = (Members, network.From(Member, Clock));
+        (options.Membership, options.Transport) = (Members, network.CreateSender(Member, Clock));
         options.Members.Clear();
         options.Seeds.Clear();
         (options.Dns, options.Etcd, options.JoinLocal) = (null, null, false);

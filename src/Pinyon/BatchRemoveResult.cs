@@ -1,6 +1,6 @@
 namespace Pinyon;
 
-/// <summary>The result for one key of <see cref="Group.RemoveManyAsync"/>.</summary>
+/// <summary>The result for one key of <see cref="CacheGroup.RemoveManyAsync"/>.</summary>
 /// <param name="Key">The key to remove.</param>
 /// <param name="IsRemoved">True if an entry was removed. False if the key had no entry or the removal failed.</param>
 /// <param name="Error">

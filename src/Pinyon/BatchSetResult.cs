@@ -1,6 +1,6 @@
 namespace Pinyon;
 
-/// <summary>The result for one key of <see cref="Group.SetManyAsync"/>.</summary>
+/// <summary>The result for one key of <see cref="CacheGroup.SetManyAsync"/>.</summary>
 /// <param name="Key">The key that was written.</param>
 /// <param name="Error">
 /// The reason why the write failed, or null if the value was stored. After some failures, such as a timeout, the value

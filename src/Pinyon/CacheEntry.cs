@@ -14,7 +14,7 @@ public readonly record struct CacheEntry(
     TimeSpan? TimeToLive)
 {
     /// <summary>
-    /// The stream that replaces <see cref="Value"/> when <see cref="Group.OpenAsync"/> finds a value above 64 KB;
+    /// The stream that replaces <see cref="Value"/> when <see cref="CacheGroup.OpenAsync"/> finds a value above 64 KB;
     /// otherwise null. The caller must dispose the stream.
     /// </summary>
     internal Stream? Stream { get; init; }

@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>
-/// A read-only, forward-only stream over the value of a cache entry, returned by <see cref="Group.OpenReadAsync"/>.
+/// A read-only, forward-only stream over the value of a cache entry, returned by <see cref="CacheGroup.OpenReadAsync"/>.
 /// </summary>
 /// <remarks>
 /// The stream behaves the same for values of every size. It supports only asynchronous reads, because the bytes may

@@ -9,9 +9,9 @@ public sealed class CacheException : Exception
     /// <summary>Creates an exception for a failed cache operation.</summary>
     /// <param name="failure">The reason for the failure.</param>
     /// <param name="message">A description of the failure.</param>
-    /// <param name="inner">The underlying exception, such as a transport error, or null.</param>
-    public CacheException(CacheFailure failure, string message, Exception? inner = null)
-        : base(message, inner) =>
+    /// <param name="innerException">The underlying exception, such as a transport error, or null.</param>
+    public CacheException(CacheFailure failure, string message, Exception? innerException = null)
+        : base(message, innerException) =>
         Failure = failure;
 
     /// <summary>The reason why the operation failed.</summary>

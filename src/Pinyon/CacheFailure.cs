@@ -22,18 +22,18 @@ public enum CacheFailure
     /// <summary>
     /// Every attempt of the write reached the key's owner after the write's deadline. The write was not applied.
     /// </summary>
-    Late,
+    DeadlineExceeded,
 
     /// <summary>
     /// The members disagree about which of them owns the key, and following the redirect did not resolve the conflict.
     /// </summary>
-    NoOwner,
+    OwnershipConflict,
 
     /// <summary>The key's owner has no group with the requested name.</summary>
     NoSuchGroup,
 
     /// <summary>The key's owner sent a reply that is malformed or does not match the request.</summary>
-    BrokenAnswer,
+    InvalidReply,
 
     /// <summary>
     /// The group's loader failed, and the exception carries the loader's message. The load is not retried on another

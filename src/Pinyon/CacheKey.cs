@@ -64,10 +64,10 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// Whether this is the <c>default</c> value, which represents the missing key of a group-wide request such as a
     /// clear.
     /// </summary>
-    internal bool IsNone => Bytes.IsEmpty;
+    internal bool IsEmpty => Bytes.IsEmpty;
 
     /// <summary>The key in the form that the store accepts, reusing the precomputed hash.</summary>
-    internal EntryKey Entry => new(Bytes.Span, Hash);
+    internal EntryKey StoreKey => new(Bytes.Span, Hash);
 
     /// <summary>Converts a string to a key by encoding it as UTF-8.</summary>
     public static implicit operator CacheKey(string text) => new(text);

@@ -22,7 +22,7 @@ public readonly record struct CacheValue(
     public TimeSpan? TimeToIdle { get; init; }
 
     /// <summary>
-    /// Tags for removing related entries together with <see cref="Group.RemoveByTagAsync"/>. An entry can have up to 16
+    /// Tags for removing related entries together with <see cref="CacheGroup.RemoveByTagAsync"/>. An entry can have up to 16
     /// tags of 1 to 255 UTF-8 bytes each. Each tag adds its length plus two bytes to the entry's size. Tags that start
     /// with U+0000 are reserved.
     /// </summary>

@@ -21,13 +21,13 @@ public sealed class GroupOptions
     /// Gets the value of a missing key. Null, the default, with no <see cref="BatchLoader"/> either: a group of plain
     /// keys and values, in which a missing key is missing.
     /// </summary>
-    public Loader? Loader { get; set; }
+    public CacheLoader? Loader { get; set; }
 
     /// <summary>
     /// Gets the values of many missing keys in one call. With <see cref="Loader"/> beside it, that one loads single
     /// keys. Null, the default: many keys are loaded side by side.
     /// </summary>
-    public BatchLoader? BatchLoader { get; set; }
+    public BatchCacheLoader? BatchLoader { get; set; }
 
     /// <summary>
     /// How long an entry may be returned that does not say so itself; null, the default: until it is evicted. Higher
@@ -139,15 +139,15 @@ public sealed class GroupOptions
 
     /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
     /// <returns>An empty list if the options are good.</returns>
-    public IReadOnlyList<string> Validate() => Validate(OptionWords.OfCode);
+    public IReadOnlyList<string> Validate() => Validate(OptionFormatter.Default);
 
     /// <inheritdoc cref="Validate()"/>
-    internal IReadOnlyList<string> Validate(OptionWords words)
+    internal IReadOnlyList<string> Validate(OptionFormatter words)
     {
         List<string> faults = [];
         Check(Name is { Length: >= 1 and <= MaxName } && !string.IsNullOrWhiteSpace(Name),
             nameof(Name), $"must have 1 to {MaxName} characters, and not only spaces");
-        Check(StrictUtf8.FaultOf(Name) is null, nameof(Name), $"{StrictUtf8.FaultOf(Name)}");
+        Check(StrictUtf8.GetValidationError(Name) is null, nameof(Name), $"{StrictUtf8.GetValidationError(Name)}");
         CheckTime(TimeToLive is null || TimeToLive > TimeSpan.Zero,
             nameof(TimeToLive), "must be more than zero", TimeToLive);
         Check(JitterRatio is >= 0 and <= MaxJitter,
@@ -161,7 +161,7 @@ public sealed class GroupOptions
         Check(MaxConcurrentLoads is >= 1 and <= MaxLoads,
             nameof(MaxConcurrentLoads), $"must be 1 to {MaxLoads}, and is {MaxConcurrentLoads}");
         CheckTime(RefreshAfter is null || (RefreshAfter > TimeSpan.Zero && !(RefreshAfter >= TimeToLive)),
-            nameof(RefreshAfter), $"must be above zero and below {words.Group(nameof(TimeToLive))}", RefreshAfter);
+            nameof(RefreshAfter), $"must be above zero and below {words.FormatGroupOption(nameof(TimeToLive))}", RefreshAfter);
         Check(RefreshAfter is null || HasLoader, nameof(RefreshAfter), "needs a loader");
         CheckTime(StaleIfError >= TimeSpan.Zero, nameof(StaleIfError), "must not be negative", StaleIfError);
         Check(CapacityShare > 0 && double.IsFinite(CapacityShare),
@@ -180,10 +180,10 @@ public sealed class GroupOptions
 
         void Check(bool holds, string option, string fault)
         {
-            if (!holds) faults.Add($"{words.Group(option)} {fault}.");
+            if (!holds) faults.Add($"{words.FormatGroupOption(option)} {fault}.");
         }
 
         void CheckTime(bool holds, string option, string rule, TimeSpan? time) =>
-            Check(holds, option, $"{rule}, and is {words.Time(time.GetValueOrDefault())}");
+            Check(holds, option, $"{rule}, and is {words.FormatDuration(time.GetValueOrDefault())}");
     }
 }

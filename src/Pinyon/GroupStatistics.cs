@@ -50,13 +50,13 @@ public readonly record struct GroupStatistics
     /// The number of removed tags whose invalidation watermarks are currently stored. Each watermark takes 64 bytes and
     /// is retained for at least ten minutes; together they may use 1/64 of the group's memory.
     /// </summary>
-    public long TagFloors { get; init; }
+    public long TagWatermarks { get; init; }
 
     /// <summary>
     /// The number of tag watermarks that were merged into one shared watermark because the watermark table was full. A
     /// merge also invalidates older entries that have other tags.
     /// </summary>
-    public long TagFloorsMerged { get; init; }
+    public long TagWatermarksMerged { get; init; }
 
     /// <summary>The statistics of the group's local store, such as entry count, memory usage and evictions.</summary>
     [JsonInclude]
@@ -66,7 +66,7 @@ public readonly record struct GroupStatistics
     /// The group's near-cache statistics: entries that this node caches for other owners, and the grants and
     /// invalidations that it sent as an owner.
     /// </summary>
-    public CopyStatistics Copies { get; init; }
+    public NearCacheStatistics NearCache { get; init; }
 
     /// <summary>The group's replication statistics.</summary>
     public ReplicaStatistics Replicas { get; init; }

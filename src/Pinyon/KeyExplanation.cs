@@ -20,7 +20,7 @@ public sealed record KeyExplanation
     /// The next two members in the slot's preference list, which take over in this order if the owner fails. The list
     /// is shorter in a cluster of fewer than three members.
     /// </summary>
-    public required IReadOnlyList<Member> NextOwners { get; init; }
+    public required IReadOnlyList<Member> FallbackNodes { get; init; }
 
     /// <summary>
     /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> members after the
@@ -51,5 +51,5 @@ public sealed record KeyExplanation
     public bool IsHot { get; init; }
 
     /// <summary>The sorted names of the members that may currently have the entry in their near caches.</summary>
-    public IReadOnlyList<string> Holders { get; init; } = [];
+    public IReadOnlyList<string> LeaseHolders { get; init; } = [];
 }

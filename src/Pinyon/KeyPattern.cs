@@ -21,11 +21,11 @@ public readonly struct KeyPattern
     public const int MaxLength = 512;
 
     private const byte Star = (byte)'*';
-    private const byte One = (byte)'?';
-    private const byte Open = (byte)'[';
-    private const byte Close = (byte)']';
-    private const byte Not = (byte)'^';
-    private const byte To = (byte)'-';
+    private const byte AnyByte = (byte)'?';
+    private const byte SetStart = (byte)'[';
+    private const byte SetEnd = (byte)']';
+    private const byte Negation = (byte)'^';
+    private const byte RangeDash = (byte)'-';
     private const byte Escape = (byte)'\\';
 
     internal KeyPattern(ReadOnlyMemory<byte> bytes) => Bytes = bytes;
@@ -43,7 +43,7 @@ public readonly struct KeyPattern
     /// <exception cref="ArgumentException">
     /// <paramref name="text"/> is too long or contains an unpaired surrogate.
     /// </exception>
-    public static KeyPattern Glob(string text) => new(Checked(StrictUtf8.GetBytes(text)));
+    public static KeyPattern Glob(string text) => new(ValidateLength(StrictUtf8.GetBytes(text)));
 
     /// <summary>Creates a pattern that matches the keys that start with <paramref name="text"/>.</summary>
     /// <param name="text">
@@ -57,12 +57,12 @@ public readonly struct KeyPattern
         List<byte> bytes = [];
         foreach (byte b in StrictUtf8.GetBytes(text))
         {
-            if (b is Star or One or Open or Escape) bytes.Add(Escape);
+            if (b is Star or AnyByte or SetStart or Escape) bytes.Add(Escape);
             bytes.Add(b);
         }
 
         bytes.Add(Star);
-        return new(Checked([.. bytes]));
+        return new(ValidateLength([.. bytes]));
     }
 
     /// <summary>Returns whether <paramref name="key"/> matches the pattern.</summary>
@@ -71,24 +71,24 @@ public readonly struct KeyPattern
         ReadOnlySpan<byte> pattern = Bytes.Span;
         if (pattern.IsEmpty) return true;
 
-        int at = 0;
-        int starAt = -1;
-        int starEnds = 0;
+        int position = 0;
+        int afterStar = -1;
+        int starMatchEnd = 0;
         for (int i = 0; i < key.Length;)
         {
-            if (at < pattern.Length && pattern[at] == Star)
+            if (position < pattern.Length && pattern[position] == Star)
             {
-                starAt = ++at;
-                starEnds = i;
+                afterStar = ++position;
+                starMatchEnd = i;
             }
-            else if (at < pattern.Length && MatchesOne(pattern, ref at, key[i]))
+            else if (position < pattern.Length && MatchesElement(pattern, ref position, key[i]))
             {
                 i++;
             }
-            else if (starAt >= 0)
+            else if (afterStar >= 0)
             {
-                at = starAt;
-                i = ++starEnds;
+                position = afterStar;
+                i = ++starMatchEnd;
             }
             else
             {
@@ -96,53 +96,53 @@ public readonly struct KeyPattern
             }
         }
 
-        return pattern[at..].TrimStart(Star).IsEmpty;
+        return pattern[position..].TrimStart(Star).IsEmpty;
     }
 
     /// <summary>
-    /// Returns whether the pattern element at <paramref name="at"/> matches the byte <paramref name="value"/>. On a
-    /// match, advances <paramref name="at"/> past that element.
+    /// Returns whether the pattern element at <paramref name="position"/> matches the byte <paramref name="value"/>. On a
+    /// match, advances <paramref name="position"/> past that element.
     /// </summary>
-    private static bool MatchesOne(ReadOnlySpan<byte> pattern, ref int at, byte value)
+    private static bool MatchesElement(ReadOnlySpan<byte> pattern, ref int position, byte value)
     {
-        int next = at;
+        int next = position;
         bool isMatch = pattern[next++] switch
         {
-            One => true,
-            Open => MatchesSet(pattern, ref next, value),
+            AnyByte => true,
+            SetStart => MatchesSet(pattern, ref next, value),
             Escape when next < pattern.Length => pattern[next++] == value,
             var literal => literal == value,
         };
-        at = isMatch ? next : at;
+        position = isMatch ? next : position;
         return isMatch;
     }
 
     // Matches one byte against a set such as [a-z]. As in Redis, a set without a closing bracket extends to the end of
     // the pattern.
-    private static bool MatchesSet(ReadOnlySpan<byte> pattern, ref int at, byte value)
+    private static bool MatchesSet(ReadOnlySpan<byte> pattern, ref int position, byte value)
     {
-        bool isNegated = at < pattern.Length && pattern[at] == Not;
-        if (isNegated) at++;
+        bool isNegated = position < pattern.Length && pattern[position] == Negation;
+        if (isNegated) position++;
         bool isIn = false;
-        while (at < pattern.Length && pattern[at] != Close)
+        while (position < pattern.Length && pattern[position] != SetEnd)
         {
-            if (pattern[at] == Escape && at + 1 < pattern.Length) at++;
-            byte low = pattern[at++];
+            if (pattern[position] == Escape && position + 1 < pattern.Length) position++;
+            byte low = pattern[position++];
             byte high = low;
-            if (at + 1 < pattern.Length && pattern[at] == To && pattern[at + 1] != Close)
+            if (position + 1 < pattern.Length && pattern[position] == RangeDash && pattern[position + 1] != SetEnd)
             {
-                high = pattern[at + 1];
-                at += 2;
+                high = pattern[position + 1];
+                position += 2;
             }
 
             isIn |= value >= Math.Min(low, high) && value <= Math.Max(low, high);
         }
 
-        if (at < pattern.Length) at++;
+        if (position < pattern.Length) position++;
         return isIn != isNegated;
     }
 
-    private static byte[] Checked(byte[] bytes) => bytes.Length <= MaxLength
+    private static byte[] ValidateLength(byte[] bytes) => bytes.Length <= MaxLength
         ? bytes
         : throw new ArgumentException($"A pattern must have at most {MaxLength} bytes.", nameof(bytes));
 }

@@ -3,14 +3,14 @@ namespace Pinyon;
 /// <summary>Information about a load that is passed to the loader along with the key.</summary>
 public sealed record LoadContext
 {
-    internal LoadContext(string group, bool isRefresh)
+    internal LoadContext(string groupName, bool isRefresh)
     {
-        Group = group;
+        GroupName = groupName;
         IsRefresh = isRefresh;
     }
 
     /// <summary>The name of the group that the key belongs to.</summary>
-    public string Group { get; }
+    public string GroupName { get; }
 
     /// <summary>
     /// Whether this load is a background refresh (see <see cref="GroupOptions.RefreshAfter"/>). No caller waits for a

@@ -10,13 +10,13 @@ namespace Pinyon;
 /// </example>
 public sealed record LoadResult
 {
-    private LoadResult(LoadKind kind) => Kind = kind;
+    private LoadResult(LoadStatus status) => Status = status;
 
     /// <summary>
     /// The result for a key that does not exist at the origin. It is cached for
     /// <see cref="GroupOptions.NotFoundTimeToLive"/>, unless <see cref="TimeToLive"/> is set.
     /// </summary>
-    public static LoadResult NotFound { get; } = new(LoadKind.NotFound);
+    public static LoadResult NotFound { get; } = new(LoadStatus.NotFound);
 
     /// <summary>
     /// The time after which the loaded entry expires, with no jitter applied. Null uses the group's default.
@@ -38,11 +38,11 @@ public sealed record LoadResult
     /// Whether the result is stored in the cache. If false, the result is only returned to the waiting callers. The
     /// default is true.
     /// </summary>
-    public bool Keep { get; init; } = true;
+    public bool IsCacheable { get; init; } = true;
 
-    internal static LoadResult TimedOut { get; } = new(LoadKind.TimedOut);
+    internal static LoadResult TimedOut { get; } = new(LoadStatus.TimedOut);
 
-    internal LoadKind Kind { get; }
+    internal LoadStatus Status { get; }
 
     internal ReadOnlyMemory<byte> Bytes { get; private init; }
 
@@ -51,7 +51,7 @@ public sealed record LoadResult
     /// <summary>
     /// Creates a successful result with a value of up to 64 MB. Do not modify <paramref name="bytes"/> afterwards.
     /// </summary>
-    public static LoadResult Found(ReadOnlyMemory<byte> bytes) => new(LoadKind.Found) { Bytes = bytes };
+    public static LoadResult Found(ReadOnlyMemory<byte> bytes) => new(LoadStatus.Found) { Bytes = bytes };
 
     /// <summary>
     /// Creates a failed result with an error message, which has the same effect as throwing from the loader.
@@ -60,6 +60,6 @@ public sealed record LoadResult
     public static LoadResult Failed(string message)
     {
         ArgumentNullException.ThrowIfNull(message);
-        return new LoadResult(LoadKind.Failed) { Message = message };
+        return new LoadResult(LoadStatus.Failed) { Message = message };
     }
 }

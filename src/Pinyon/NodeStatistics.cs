@@ -26,13 +26,13 @@ public readonly record struct NodeStatistics
     /// The number of requests received from members whose ring checksum, and therefore member list, differs from this
     /// node's.
     /// </summary>
-    public long OtherRings { get; init; }
+    public long RingMismatches { get; init; }
 
     /// <summary>The number of requested keys that this node redirected because another member owns them.</summary>
-    public long Moved { get; init; }
+    public long Redirects { get; init; }
 
     /// <summary>The number of writes that this node rejected because they arrived after their deadline.</summary>
-    public long Late { get; init; }
+    public long WritesPastDeadline { get; init; }
 
     /// <summary>
     /// The number of read leases that expired while this node was still serving near-cache entries under them.
@@ -56,10 +56,10 @@ public readonly record struct NodeStatistics
     /// if the node has no peer port.
     /// </summary>
     [JsonInclude]
-    internal PortStatistics Port { get; init; }
+    internal PeerPortStatistics PeerPort { get; init; }
 
     /// <summary>The statistics of slot migration to and from this node.</summary>
-    public HandoffStatistics Handoff { get; init; }
+    public MigrationStatistics Migration { get; init; }
 
     /// <summary>The number of members that replied to this node's most recent request.</summary>
     public long LinksOpen { get; init; }
@@ -71,7 +71,7 @@ public readonly record struct NodeStatistics
     public long LinksUnused { get; init; }
 
     /// <summary>The number of times that the membership provider failed.</summary>
-    public long MembershipFaults { get; init; }
+    public long MembershipErrors { get; init; }
 
     /// <summary>The memory used by large messages that are being sent to or received from other members.</summary>
     [JsonInclude]

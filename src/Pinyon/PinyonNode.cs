@@ -26,28 +26,28 @@ namespace Pinyon;
 /// CacheEntry? user = await node.GetGroup("users").GetAsync("user:42");
 /// </code>
 /// </example>
-public sealed class PinyonNode : IObservedNode, IAsyncDisposable
+public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
 {
-    private const int TickWork = 10_000;
+    private const int MaxWorkPerTick = 10_000;
 
     /// <summary>The number of maintenance ticks between two health checks, which amounts to one second.</summary>
-    private const int TicksPerLook = 10;
+    private const int TicksPerHealthCheck = 10;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
 
-    private readonly NodeParts _parts = new();
+    private readonly NodeComponents _components = new();
     private readonly NodeContext _node;
     private readonly ViewPublisher _views;
-    private readonly LeaseRenewals _renewals;
-    private readonly CurrentMoves _moves = new();
-    private readonly SlotTakes _takes;
-    private readonly SlotGives _gives;
-    private readonly FrozenDictionary<string, GroupOwner> _owners;
-    private readonly FrozenDictionary<string, Group> _groups;
-    private readonly NodeWatch _watch;
+    private readonly ReadLeaseRenewer _renewals;
+    private readonly ActiveMigrations _migrations = new();
+    private readonly SlotImporter _importer;
+    private readonly SlotMigrator _migrator;
+    private readonly FrozenDictionary<string, LocalGroup> _localGroups;
+    private readonly FrozenDictionary<string, CacheGroup> _groups;
+    private readonly NodeHealthLogger _monitor;
     private readonly IMemberProbe? _probe;
-    private int _ticked;
-    private volatile bool _isUpkeepFailing;
+    private int _tickCount;
+    private volatile bool _isMaintenanceFailing;
 
     /// <summary>Starts a single node that owns all keys and opens no port.</summary>
     /// <remarks>
@@ -66,40 +66,40 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         options = options.Clone();
-        List<string> faults = FaultsOf(options);
-        if (faults.Count > 0) throw new ArgumentException(string.Join(' ', faults), nameof(options));
-        ThrowIfNotAvailable(options.MemoryBytes);
+        List<string> errors = Validate(options);
+        if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
+        ThrowIfMemoryNotAvailable(options.MemoryBytes);
 
-        var logger = new QuietLogger(options.LoggerFactory.CreateLogger<PinyonNode>());
+        var logger = new NonThrowingLogger(options.LoggerFactory.CreateLogger<PinyonNode>());
         try
         {
-            NodeMeter meter = _parts.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
+            NodeMeter meter = _components.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
             _node = new NodeContext(options.TimeProvider, meter, logger)
             {
-                Handoff = new Pace(options.MigrationBytesPerSecond, options.TimeProvider),
+                MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
             };
-            var log = new ClusterLog(_node);
-            _views = _parts.Add(new ViewPublisher(options, _node, log));
-            _renewals = _parts.Add(new LeaseRenewals(_views, _node));
+            var log = new ClusterEventLogger(_node);
+            _views = _components.Add(new ViewPublisher(options, _node, log));
+            _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
-            _owners = options.Groups.ToFrozenDictionary(
-                group => group.Name, group => _parts.Add(MakeOwner(group, options)), StringComparer.Ordinal);
-            _groups = _owners.Values.ToFrozenDictionary(
-                owner => owner.Name, owner => FaceOf(owner, options.RequestTimeout), StringComparer.Ordinal);
-            ISlotSource[] sources = [.. _owners.Values.Select(owner => owner.Slots)];
-            var refill = new ReplicaRefill(_views, sources, _moves, _node);
-            Absences = new Absences(_views, sources, EntryTimes.TombstoneLife, _node);
-            _takes = new SlotTakes(_views, refill, Absences, _node, options.WaitForJoin);
-            var given = new GivenSlots(_views);
-            _gives = new SlotGives(_views, sources, _moves, refill, Absences, _node)
+            _localGroups = options.Groups.ToFrozenDictionary(
+                group => group.Name, group => _components.Add(CreateLocalGroup(group, options)), StringComparer.Ordinal);
+            _groups = _localGroups.Values.ToFrozenDictionary(
+                localGroup => localGroup.Name, localGroup => CreateCacheGroup(localGroup, options.RequestTimeout), StringComparer.Ordinal);
+            IMigrationSource[] sources = [.. _localGroups.Values.Select(localGroup => localGroup.SlotStreamer)];
+            var resync = new ReplicaResync(_views, sources, _migrations, _node);
+            ResurrectionGuard = new ResurrectionGuard(_views, sources, ExpirationPolicy.TombstoneLifetime, _node);
+            _importer = new SlotImporter(_views, resync, ResurrectionGuard, _node, options.WaitForJoin);
+            var migratedSlots = new MigratedSlotTracker(_views);
+            _migrator = new SlotMigrator(_views, sources, _migrations, resync, ResurrectionGuard, _node)
             {
-                Given = given,
-                Restarted = new RestartedMembers(_views, sources, given, _node),
-                Pace = new BackgroundPace(_node),
+                MigratedSlots = migratedSlots,
+                RestartRecovery = new RestartRecovery(_views, sources, migratedSlots, _node),
+                Throttle = new MigrationThrottle(_node),
             };
-            Channels = new Channels(_views, options.RequestTimeout, _node);
-            Handler = new PeerService(_owners, _views, _gives, _takes, Budgets.RepliesSent, _node)
+            Channels = new PubSubService(_views, options.RequestTimeout, _node);
+            Handler = new PeerRequestHandler(_localGroups, _views, _migrator, _importer, Budgets.RepliesSent, _node)
             {
                 Channels = Channels,
             };
@@ -108,16 +108,16 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
                 NodeLog.GroupMemory(logger, group.Name, options.MemoryOf(group));
             }
 
-            _watch = new NodeWatch(logger, _node.Counters, this);
-            _parts.Add(_node.Meter.Observe(this));
-            IViewObserver[] handoff =
-                [Absences, _takes, _gives.Pace, _gives, refill, new SpareReplicas(_views, sources, _node)];
-            _views.Start([.. _owners.Values.Select(owner => owner.Clears), log, .. handoff]);
-            _parts.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
+            _monitor = new NodeHealthLogger(logger, _node.Counters, this);
+            _components.Add(_node.Meter.CreateInstruments(this));
+            IViewObserver[] migrationObservers =
+                [ResurrectionGuard, _importer, _migrator.Throttle, _migrator, resync, new SpareReplicaRetainer(_views, sources, _node)];
+            _views.Start([.. _localGroups.Values.Select(localGroup => localGroup.Invalidator), log, .. migrationObservers]);
+            _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
         catch
         {
-            _ = _parts.DisposeAsync().AsTask();   // nothing is under way yet, so this is over at once
+            _ = _components.DisposeAsync().AsTask();   // nothing is under way yet, so this is over at once
             throw;
         }
     }
@@ -127,20 +127,20 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
 
     /// <summary>
     /// The members that own slots, sorted by name and including this node. Suspected members still own their slots and
-    /// are listed as alive; use <see cref="IMembership.Current"/> to see their real state.
+    /// are listed as alive; use <see cref="IMembershipProvider.Current"/> to see their real state.
     /// </summary>
     public ImmutableArray<Member> Members => View.Members;
 
     /// <summary>
     /// A checksum of this node's slot table. Members with the same checksum agree on the owner of every key.
     /// </summary>
-    public ulong Ring => View.Ring;
+    public ulong RingChecksum => View.RingChecksum;
 
     /// <summary>
-    /// Whether other members have reported a different <see cref="Ring"/> for more than 10 seconds. The member lists
+    /// Whether other members have reported a different <see cref="RingChecksum"/> for more than 10 seconds. The member lists
     /// then differ, so reads can be stale and some members can miss writes.
     /// </summary>
-    public bool DisagreesOnMembers => _watch.Disagrees;
+    public bool HasRingMismatch => _monitor.HasRingMismatch;
 
     /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
     public NodeStatistics Statistics => new()
@@ -148,43 +148,43 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         PeerCalls = _node.Counters.PeerCalls.Value,
         PeerErrors = _node.Counters.PeerErrors.Value,
         PeerRequests = _node.Counters.PeerRequests.Value,
-        OtherRings = _node.Counters.OtherRings.Value,
-        Moved = _node.Counters.Moved.Value,
-        Late = _node.Counters.Late.Value,
+        RingMismatches = _node.Counters.RingMismatches.Value,
+        Redirects = _node.Counters.Redirects.Value,
+        WritesPastDeadline = _node.Counters.WritesPastDeadline.Value,
         LeasesLost = _views.LeasesLost,
         LeaseWaits = _node.Counters.LeaseWaits.Value,
         ClocksAhead = _node.Clock.TimesAhead,
-        LinksOpen = View.Count(LinkState.Open),
-        LinksDown = View.Count(LinkState.Down),
-        LinksUnused = View.Count(LinkState.New),
-        MembershipFaults = _node.Counters.MembershipFaults.Value,
+        LinksOpen = View.CountLinks(LinkState.Open),
+        LinksDown = View.CountLinks(LinkState.Down),
+        LinksUnused = View.CountLinks(LinkState.New),
+        MembershipErrors = _node.Counters.MembershipErrors.Value,
         Messages = Budgets.Statistics,
-        Port = ReadPort?.Invoke() ?? default,
-        Handoff = _gives.Statistics,
+        PeerPort = ReadPeerPortStatistics?.Invoke() ?? default,
+        Migration = _migrator.Statistics,
         Gossip = (Membership as GossipMembership)?.Statistics ?? default,
     };
 
     /// <inheritdoc/>
-    IEnumerable<KeyValuePair<string, GroupStatistics>> IObservedNode.Groups =>
-        _owners.Select(owner => KeyValuePair.Create(owner.Key, owner.Value.Statistics));
+    IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
+        _localGroups.Select(localGroup => KeyValuePair.Create(localGroup.Key, localGroup.Value.Statistics));
 
     internal ClusterView View => _views.Current;
 
     internal ViewPublisher Views => _views;
 
-    internal Absences Absences { get; }
+    internal ResurrectionGuard ResurrectionGuard { get; }
 
     /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
-    internal Channels Channels { get; }
+    internal PubSubService Channels { get; }
 
     /// <summary>Whether <see cref="LeaveAsync"/> has been called.</summary>
     internal bool IsLeaving => _node.IsLeaving;
 
     /// <summary>The callback that reads the peer port's statistics, or null while the node has no peer port.</summary>
-    internal Func<PortStatistics>? ReadPort { get; set; }
+    internal Func<PeerPortStatistics>? ReadPeerPortStatistics { get; set; }
 
     /// <summary>The membership provider that supplies the member list.</summary>
-    internal IMembership Membership => _views.Membership;
+    internal IMembershipProvider Membership => _views.Membership;
 
     /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
@@ -194,13 +194,13 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
 
     /// <summary>Returns the cache group named <paramref name="name"/>.</summary>
     /// <exception cref="ArgumentException">The node has no group with that name.</exception>
-    public Group Group(string name) => _groups.TryGetValue(name, out Group? group)
+    public CacheGroup GetGroup(string name) => _groups.TryGetValue(name, out CacheGroup? group)
         ? group
         : throw new ArgumentException(
             $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
-    public Member OwnerOf(CacheKey key) => View.OwnerOf(key.Slot);
+    public Member GetOwner(CacheKey key) => View.GetAssignedOwner(key.Slot);
 
     /// <summary>
     /// Pings a member and updates request routing at once: requests return to a member that has recovered, and go to
@@ -208,7 +208,7 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// </summary>
     /// <returns>True if the member replied or is this node; false if the member is unreachable or unknown.</returns>
     public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default) =>
-        View.Find(member) is { } link ? await link.AnswersAsync().WaitAsync(cancellationToken) : member == Self.Name;
+        View.FindLink(member) is { } link ? await link.ProbeAsync().WaitAsync(cancellationToken) : member == Self.Name;
 
     /// <summary>
     /// Starts importing the slots that are assigned to this node. Call this method once other members can reach the
@@ -218,14 +218,14 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// A task that completes when the current owner of every slot is known. An unresponsive member delays the task by
     /// at most 1.5 seconds.
     /// </returns>
-    /// <exception cref="NameTakenException">
+    /// <exception cref="NameConflictException">
     /// Another node with this node's name is already running at the address in the member list.
     /// </exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
-        if (Membership is not IJoinedMembership) await ThrowIfNameIsTakenAsync(cancellationToken);
-        await _views.CatchUpAsync();
-        await _takes.JoinAsync(cancellationToken);
+        if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
+        await _views.RefreshAsync();
+        await _importer.JoinAsync(cancellationToken);
     }
 
     /// <summary>
@@ -236,29 +236,29 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
     /// </param>
-    public Task LeaveAsync(CancellationToken cancellationToken = default) => _gives.LeaveAsync(cancellationToken);
+    public Task LeaveAsync(CancellationToken cancellationToken = default) => _migrator.LeaveAsync(cancellationToken);
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
-    public ValueTask DisposeAsync() => _parts.DisposeAsync();
+    public ValueTask DisposeAsync() => _components.DisposeAsync();
 
     /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
-    internal GroupOwner OwnerFor(string group) => _owners[group];
+    internal LocalGroup GetLocalGroup(string group) => _localGroups[group];
 
-    private static List<string> FaultsOf(PinyonNodeOptions options)
+    private static List<string> Validate(PinyonNodeOptions options)
     {
-        List<string> faults = [.. options.Validate()];
-        if (options.Transport is null) faults.Add($"{nameof(options.Transport)} must not be null.");
-        return faults;
+        List<string> errors = [.. options.Validate()];
+        if (options.Transport is null) errors.Add($"{nameof(options.Transport)} must not be null.");
+        return errors;
     }
 
     // Checks the total budget up front. Each group's store later checks only its own share.
-    private static void ThrowIfNotAvailable(long bytes)
+    private static void ThrowIfMemoryNotAvailable(long bytes)
     {
-        long left = EntryStore.AvailableBytes;
-        if (bytes > left)
+        long available = EntryStore.AvailableBytes;
+        if (bytes > available)
         {
             throw new MemoryNotAvailableException(
-                $"{nameof(PinyonNodeOptions.MemoryBytes)} is {bytes} bytes, but only {left} bytes are available.");
+                $"{nameof(PinyonNodeOptions.MemoryBytes)} is {bytes} bytes, but only {available} bytes are available.");
         }
     }
 
@@ -267,28 +267,28 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
     private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
     {
         if (_probe is null || View.Links.IsEmpty) return;
-        Member? listed = await _probe.AskAsync(Self.Address, cancellationToken);
-        if (listed?.Name == Self.Name && listed.Instance != _node.Instance) throw new NameTakenException(listed);
+        Member? listed = await _probe.ProbeAsync(Self.Address, cancellationToken);
+        if (listed?.Name == Self.Name && listed.RunId != _node.RunId) throw new NameConflictException(listed);
     }
 
-    private GroupOwner MakeOwner(GroupOptions group, PinyonNodeOptions options) =>
-        new(group, options.MemoryOf(group), options.ReplicaTimeout, _views, _moves, _node);
+    private LocalGroup CreateLocalGroup(GroupOptions group, PinyonNodeOptions options) =>
+        new(group, options.MemoryOf(group), options.ReplicaTimeout, _views, _migrations, _node);
 
-    private Group FaceOf(GroupOwner owner, TimeSpan requestTimeout)
+    private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
-        var caller = new GroupCaller(owner, Budgets.WholeValues, _views, requestTimeout, _node);
-        return new Group(
-            caller,
-            new MemberCalls(owner, _views, _node),
-            new KeyExplainer(caller, _views, _node),
-            new ScanCalls(caller, _views, _node));
+        var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node);
+        return new CacheGroup(
+            router,
+            new Broadcaster(localGroup, _views, _node),
+            new KeyExplainer(router, _views, _node),
+            new ClusterScanner(router, _views, _node));
     }
 
-    private void LookForTrouble()
+    private void CheckHealth()
     {
         NodeStatistics now = Statistics;
-        _watch.Look(now, Ring, View.TakeOtherRing(), _node.Time.Now);
-        if (!IsLeaving) _watch.LogProgress(now.Handoff.SlotsAwaited);
+        _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
+        if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
 
     private void Tick()
@@ -296,55 +296,55 @@ public sealed class PinyonNode : IObservedNode, IAsyncDisposable
         try
         {
             _renewals.Tick();
-            foreach (GroupOwner owner in _owners.Values) owner.Tick(TickWork);
-            if (Interlocked.Increment(ref _ticked) % TicksPerLook == 0) LookForTrouble();
-            _isUpkeepFailing = false;
+            foreach (LocalGroup localGroup in _localGroups.Values) localGroup.Tick(MaxWorkPerTick);
+            if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
+            _isMaintenanceFailing = false;
         }
-        catch (Exception fault)
+        catch (Exception exception)
         {
             // An exception that escapes a timer callback would terminate the process. Log only the first failure until
             // a tick succeeds again.
-            if (!_isUpkeepFailing) NodeLog.UpkeepFailed(_node.Logger, fault);
-            _isUpkeepFailing = true;
+            if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(_node.Logger, exception);
+            _isMaintenanceFailing = true;
         }
     }
 
     /// <summary>
     /// Owns the node's components and disposes them in reverse order of creation, even if some of them throw.
     /// </summary>
-    private sealed class NodeParts : IAsyncDisposable
+    private sealed class NodeComponents : IAsyncDisposable
     {
-        private readonly Stack<object> _parts = [];
-        private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        private bool _isEnding;
+        private readonly Stack<object> _components = [];
+        private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private bool _isDisposing;
 
-        public T Add<T>(T part)
+        public T Add<T>(T component)
             where T : class
         {
-            _parts.Push(part);
-            return part;
+            _components.Push(component);
+            return component;
         }
 
-        public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isEnding, true) ? new(_ended.Task) : EndAsync();
+        public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposing, true) ? new(_disposed.Task) : DisposeAllAsync();
 
-        private async ValueTask EndAsync()
+        private async ValueTask DisposeAllAsync()
         {
-            List<Exception> faults = [];
-            while (_parts.TryPop(out object? part))
+            List<Exception> errors = [];
+            while (_components.TryPop(out object? component))
             {
                 try
                 {
-                    if (part is IAsyncDisposable waiting) await waiting.DisposeAsync();
-                    else ((IDisposable)part).Dispose();
+                    if (component is IAsyncDisposable asyncDisposable) await asyncDisposable.DisposeAsync();
+                    else ((IDisposable)component).Dispose();
                 }
-                catch (Exception fault)
+                catch (Exception exception)
                 {
-                    faults.Add(fault);
+                    errors.Add(exception);
                 }
             }
 
-            _ended.SetResult();
-            if (faults.Count > 0) throw new AggregateException("Failed to dispose parts of the node.", faults);
+            _disposed.SetResult();
+            if (errors.Count > 0) throw new AggregateException("Failed to dispose parts of the node.", errors);
         }
     }
 }

@@ -22,7 +22,7 @@ public sealed class PinyonNodeOptions
     public required string Name { get; set; }
 
     /// <summary>The membership provider. By default, this node is the only member.</summary>
-    internal IMembership Membership
+    internal IMembershipProvider Membership
     {
         get => field ?? new StaticMembership([new Member(Name, "127.0.0.1:7946")]);
         set;
@@ -89,22 +89,22 @@ public sealed class PinyonNodeOptions
 
     /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
     /// <returns>An empty list if the options are good.</returns>
-    public IReadOnlyList<string> Validate() => Validate(OptionWords.OfCode);
+    public IReadOnlyList<string> Validate() => Validate(OptionFormatter.Default);
 
     /// <inheritdoc cref="Validate()"/>
-    internal IReadOnlyList<string> Validate(OptionWords words)
+    internal IReadOnlyList<string> Validate(OptionFormatter words)
     {
         List<string> faults = [];
-        Check(Member.IsName(Name ?? ""), nameof(Name), $"must have 1 to {Member.MaxNameLength} characters, "
+        Check(Member.IsValidName(Name ?? ""), nameof(Name), $"must have 1 to {Member.MaxNameLength} characters, "
             + "not only spaces, and no half of a surrogate pair or U+FFFD among them");
         Check(TimeProvider is not null, nameof(TimeProvider), "must not be null");
         Check(LoggerFactory is not null, nameof(LoggerFactory), "must not be null");
         Check(RequestTimeout > TimeSpan.Zero,
-            nameof(RequestTimeout), $"must be more than zero, and is {words.Time(RequestTimeout)}");
+            nameof(RequestTimeout), $"must be more than zero, and is {words.FormatDuration(RequestTimeout)}");
         Check(RequestTimeout <= MaxRequestTimeout, nameof(RequestTimeout), $"must be at most "
-            + $"{MaxRequestTimeout.Days} days, the longest that timers take, and is {words.Time(RequestTimeout)}");
+            + $"{MaxRequestTimeout.Days} days, the longest that timers take, and is {words.FormatDuration(RequestTimeout)}");
         Check(MigrationBytesPerSecond is 0 or >= 1024, nameof(MigrationBytesPerSecond),
-            $"must be 0 for no limit or at least {words.Size(1024)}, and is {words.Size(MigrationBytesPerSecond)}");
+            $"must be 0 for no limit or at least {words.FormatSize(1024)}, and is {words.FormatSize(MigrationBytesPerSecond)}");
         Check(Groups is not null, nameof(Groups), "must not be null");
         Check(Groups?.Any(group => group is null) is not true, nameof(Groups), "has a null in it");
         if (Groups?.All(group => group is not null) is true) AddFaultsOfGroups(faults, words);
@@ -112,13 +112,13 @@ public sealed class PinyonNodeOptions
 
         void Check(bool holds, string option, string fault)
         {
-            if (!holds) faults.Add($"{words.Node(option)} {fault}.");
+            if (!holds) faults.Add($"{words.FormatNodeOption(option)} {fault}.");
         }
     }
 
-    private void AddFaultsOfGroups(List<string> faults, OptionWords words)
+    private void AddFaultsOfGroups(List<string> faults, OptionFormatter words)
     {
-        string groups = words.Node(nameof(Groups));
+        string groups = words.FormatNodeOption(nameof(Groups));
         if (Groups.Count == 0) faults.Add($"{groups} must have one at least.");
         faults.AddRange(Groups.CountBy(group => group.Name ?? "", StringComparer.Ordinal)
             .Where(group => group.Value > 1)
@@ -131,9 +131,9 @@ public sealed class PinyonNodeOptions
             : Groups.Min(group => group.CapacityShare) / Groups.Sum(group => group.CapacityShare);
         if (MemoryBytes * smallest < StoreOptions.MinBudgetBytes)
         {
-            string least = words.LeastSize((long)Math.Ceiling(StoreOptions.MinBudgetBytes / smallest));
-            faults.Add($"{words.Node(nameof(MemoryBytes))} must be at least {least} for these groups, "
-                + $"and is {words.Size(MemoryBytes)}.");
+            string least = words.FormatMinSize((long)Math.Ceiling(StoreOptions.MinBudgetBytes / smallest));
+            faults.Add($"{words.FormatNodeOption(nameof(MemoryBytes))} must be at least {least} for these groups, "
+                + $"and is {words.FormatSize(MemoryBytes)}.");
         }
     }
 

@@ -11,7 +11,7 @@ public readonly record struct ReplicaStatistics
     /// <summary>
     /// The number of this node's entries and removals that replicas have accepted, counted once per replica.
     /// </summary>
-    public long Kept { get; init; }
+    public long Replicated { get; init; }
 
     /// <summary>
     /// The number of entries and removals that a replica missed, because the replica was unreachable, did not reply
@@ -22,5 +22,5 @@ public readonly record struct ReplicaStatistics
     /// <summary>
     /// The number of keys that this node read from a fallback node because the owner was unreachable.
     /// </summary>
-    public long StandInReads { get; init; }
+    public long FallbackReads { get; init; }
 }

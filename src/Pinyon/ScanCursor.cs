@@ -36,7 +36,7 @@ public readonly record struct ScanCursor
 
         int dot = text.IndexOf('.', StringComparison.Ordinal);
         string name = text[(dot + 1)..];
-        if (dot < 1 || !Pinyon.Member.IsName(name)
+        if (dot < 1 || !Pinyon.Member.IsValidName(name)
             || !ulong.TryParse(text.AsSpan(0, dot), NumberStyles.AllowHexSpecifier, null, out ulong position))
         {
             return false;

@@ -7,10 +7,10 @@ namespace Pinyon;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct WriteCondition
 {
-    private WriteCondition(Condition when, ulong expected = 0)
+    private WriteCondition(Condition when, ulong expectedVersion = 0)
     {
         When = when;
-        Expected = expected;
+        ExpectedVersion = expectedVersion;
     }
 
     /// <summary>Writes only if the key has no entry. A cached "not found" result counts as no entry.</summary>
@@ -21,7 +21,7 @@ public readonly record struct WriteCondition
 
     internal Condition When { get; }
 
-    internal ulong Expected { get; }
+    internal ulong ExpectedVersion { get; }
 
     /// <summary>
     /// Returns a condition that holds only if the entry's <see cref="CacheEntry.Version"/> equals

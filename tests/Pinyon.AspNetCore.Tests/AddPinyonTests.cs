@@ -33,7 +33,7 @@ public sealed class AddPinyonTests
             builder.AddPinyon().AddGroup<NumberLoader>("numbers");
         });
         await host.StartAsync(Token);
-        var group = host.Services.GetRequiredKeyedService<Group>("numbers");
+        var group = host.Services.GetRequiredKeyedService<CacheGroup>("numbers");
 
         byte[][] values = [.. await Task.WhenAll(LoadAsync(group, "a"), LoadAsync(group, "b"), LoadAsync(group, "a"))];
 
@@ -182,7 +182,7 @@ public sealed class AddPinyonTests
     [Fact]
     public void Configuration_GroupThatCodeHasToo_WinsAndKeepsTheRest()
     {
-        Loader loader = (_, _, _) => new(LoadResult.NotFound);
+        CacheLoader loader = (_, _, _) => new(LoadResult.NotFound);
         var options = new PinyonOptions();
         options.AddGroup("users", group =>
         {
@@ -220,7 +220,7 @@ public sealed class AddPinyonTests
         IHost host = Build(builder => builder.AddPinyon(options => options.MemoryBytes = 16 << 20));
         await host.StartAsync(Token);
         var node = host.Services.GetRequiredService<PinyonNode>();
-        Group group = node.Group("default");
+        CacheGroup group = node.GetGroup("default");
 
         await host.StopAsync(Token);
 
@@ -240,10 +240,10 @@ public sealed class AddPinyonTests
         });
 
         host.Services.GetServices<PinyonNode>().Count().ShouldBe(1);
-        host.Services.GetRequiredService<PinyonNode>().Group("docs").Name.ShouldBe("docs");
+        host.Services.GetRequiredService<PinyonNode>().GetGroup("docs").Name.ShouldBe("docs");
     }
 
-    private static async Task<byte[]> LoadAsync(Group group, string key) =>
+    private static async Task<byte[]> LoadAsync(CacheGroup group, string key) =>
         (await group.GetAsync(key, Token))!.Value.Value.ToArray();
 
     private static IHost Build(Action<HostApplicationBuilder> configure)
@@ -269,9 +269,9 @@ public sealed class AddPinyonTests
             .Build()
             .GetSection("Pinyon");
 
-    private sealed class UserReader([FromKeyedServices("users")] Group users)
+    private sealed class UserReader([FromKeyedServices("users")] CacheGroup users)
     {
-        public Group Users => users;
+        public CacheGroup Users => users;
     }
 
     private sealed class ScopeNumber

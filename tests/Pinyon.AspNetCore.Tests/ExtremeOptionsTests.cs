@@ -65,7 +65,7 @@ public sealed class ExtremeOptionsTests
         string[] names = [.. options.Groups.Select(group => group.Name).DefaultIfEmpty("default")];
         foreach (string name in names)
         {
-            Group group = host.Services.GetRequiredService<PinyonNode>().Group(name);
+            CacheGroup group = host.Services.GetRequiredService<PinyonNode>().GetGroup(name);
             try
             {
                 await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
@@ -123,7 +123,7 @@ public sealed class ExtremeOptionsTests
         string option, T[] values, Action<GroupOptions, T> set) =>
         Of($"Group.{option}", values, (options, value) =>
         {
-            Loader loader = (_, _, _) => new(LoadResult.Found("nut"u8.ToArray()));
+            CacheLoader loader = (_, _, _) => new(LoadResult.Found("nut"u8.ToArray()));
             var loaded = new GroupOptions { Name = "a", Loader = loader };
             set(loaded, value);
             GroupOptions plain = loaded.Clone();

@@ -38,7 +38,7 @@ public sealed class JoinTests
         using IHost second = Build("a", ports[1], [new HostPort("127.0.0.1", ports[0])]);
         await first.StartAsync(Token);
 
-        (await Should.ThrowAsync<NameTakenException>(second.StartAsync(Token))).Other.Name.ShouldBe("a");
+        (await Should.ThrowAsync<NameConflictException>(second.StartAsync(Token))).ConflictingMember.Name.ShouldBe("a");
 
         await first.StopAsync(Token);
     }
@@ -49,14 +49,14 @@ public sealed class JoinTests
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
         await first.StartAsync(Token);
-        Group group = first.Services.GetRequiredService<PinyonNode>().Group("default");
+        CacheGroup group = first.Services.GetRequiredService<PinyonNode>().GetGroup("default");
         string[] keys = [.. Enumerable.Range(0, 100).Select(i => $"key-{i}")];
         foreach (string key in keys) await group.SetAsync(key, new CacheValue("v"u8.ToArray()), Token);
         IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])], failsToStart: true);
 
         await Should.ThrowAsync<IOException>(second.RunAsync(Token));
 
-        foreach (string key in keys) (await group.TryGetAsync(key, Token)).ShouldNotBeNull(key);
+        foreach (string key in keys) (await group.GetIfPresentAsync(key, Token)).ShouldNotBeNull(key);
         await first.StopAsync(Token);
     }
 
@@ -68,7 +68,7 @@ public sealed class JoinTests
         using IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])]);
         await first.StartAsync(Token);
         await second.StartAsync(Token);
-        var port = second.Services.GetRequiredService<PeerPort>();
+        var port = second.Services.GetRequiredService<NodeHostedService>();
         Task leaving = port.StoppingAsync(Token);
 
         await port.StoppingAsync(Token);
@@ -120,7 +120,7 @@ public sealed class JoinTests
 
         public async Task StartedAsync(CancellationToken cancellationToken)
         {
-            while (node.Statistics.Handoff.SlotsAwaited > 0)
+            while (node.Statistics.Migration.SlotsImporting > 0)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 await Task.Yield();

@@ -44,7 +44,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         await using WebApplication app = Build(web => web.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)));
         await app.StartAsync(Token);
-        Group group = app.Services.GetRequiredKeyedService<Group>("default");
+        CacheGroup group = app.Services.GetRequiredKeyedService<CacheGroup>("default");
         await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
 
         HttpResponseMessage publicAnswer = await ClearAsync(new Uri(app.Urls.Single()));
@@ -112,8 +112,8 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         builder.Services.AddPinyon("b", options => Describe(options, "b", ports)).AddGroup("users");
         using IHost host = builder.Build();
         await host.StartAsync(Token);
-        var a = host.Services.GetRequiredKeyedService<Group>("a/users");
-        var b = host.Services.GetRequiredKeyedService<Group>("b/users");
+        var a = host.Services.GetRequiredKeyedService<CacheGroup>("a/users");
+        var b = host.Services.GetRequiredKeyedService<CacheGroup>("b/users");
 
         foreach (int number in Enumerable.Range(0, 100))
         {
@@ -138,7 +138,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         using IHost host = builder.Build();
         await host.StartAsync(Token);
 
-        var group = host.Services.GetRequiredKeyedService<Group>("default");
+        var group = host.Services.GetRequiredKeyedService<CacheGroup>("default");
         await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
 
         (await group.GetAsync("pine", Token)).ShouldNotBeNull();
@@ -208,7 +208,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     }
 
     private static Uri PeersOf(WebApplication app) =>
-        new($"http://{app.Services.GetRequiredService<PeerPort>().Server!.EndPoint}");
+        new($"http://{app.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint}");
 
     private async Task<HttpResponseMessage> ClearAsync(Uri server)
     {

@@ -49,8 +49,8 @@ public sealed class TimeProviderTests : IDisposable
         await _host.StartAsync(Token);
         var node = _host.Services.GetRequiredService<PinyonNode>();
         CacheKey key = Enumerable.Range(0, 1000).Select(i => new CacheKey($"key{i}"))
-            .First(key => node.OwnerOf(key).Name == "b");
-        Task<CacheEntry?> asked = node.Group("default").GetAsync(key, Token).AsTask();
+            .First(key => node.GetOwner(key).Name == "b");
+        Task<CacheEntry?> asked = node.GetGroup("default").GetAsync(key, Token).AsTask();
         using Socket lane = await _silent.AcceptSocketAsync(Token);
         await lane.ReceiveAsync(new byte[1], Token);
 
@@ -83,7 +83,7 @@ public sealed class TimeProviderTests : IDisposable
     private async Task<HttpResponseMessage> SendAsync(HttpClient client, HttpContent content)
     {
         content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
-        Uri address = new($"http://{_host.Services.GetRequiredService<PeerPort>().Server!.EndPoint}");
+        Uri address = new($"http://{_host.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint}");
         using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(address, "/pinyon.peer.v2.Bulk/Ask"))
         {
             Content = content,

@@ -65,7 +65,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     private EtcdOptions OptionsWith(EtcdCertificates certificates) => new()
     {
         Endpoints = [_etcd.Endpoint],
-        AuthorityFile = certificates.Authority,
+        CaCertificateFile = certificates.Authority,
         CertificateFile = certificates.ClientCertificate,
         KeyFile = certificates.ClientKey,
     };

@@ -16,7 +16,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
 
     public static string KeyOf(string name) => $"/pinyon/pinyon/members/{name}";
 
-    ValueTask<Member?> IMemberProbe.AskAsync(HostPort address, CancellationToken cancellationToken) =>
+    ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
         new(_living.GetValueOrDefault(address));
 
     /// <summary>From now on this member answers when it is asked directly.</summary>

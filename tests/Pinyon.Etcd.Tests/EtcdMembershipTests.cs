@@ -30,7 +30,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         await ShowsAsync(b, "a", "b");
 
         seen.Members[1].ShouldBe(b.Current.Members[1]);
-        seen.Members[1].Instance.ShouldNotBe(0u);
+        seen.Members[1].RunId.ShouldNotBe(0u);
     }
 
     [Fact]
@@ -39,14 +39,14 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await _etcd.ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946","runId":"7"}""");
         await ShowsAsync(a, "a", "b");
-        Member b = B with { Instance = 7 };
+        Member b = B with { RunId = 7 };
         _members.Live(b);
 
         await _etcd.ControlAsync("del", KeyOf("b"));
 
         MembershipSnapshot doubted = await ShowsAsync(a, members => members.Last().State is MemberState.Suspect);
         doubted.Members.Last().ShouldBe(b with { State = MemberState.Suspect });
-        _members.Live(b with { Instance = 8 });   // another process is there now
+        _members.Live(b with { RunId = 8 });   // another process is there now
         await ShowsAsync(a, "a");
     }
 
@@ -76,12 +76,12 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     public async Task Name_OfAMemberThatAnswers_IsTaken()
     {
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
-        _members.Live(new Member("a", "rival.test:7946") { Instance = 7 });
+        _members.Live(new Member("a", "rival.test:7946") { RunId = 7 });
 
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
 
-        await Should.ThrowAsync<NameTakenException>(a.JoinAsync(Cancellation));
-        a.NameTaken.IsCancellationRequested.ShouldBeTrue();
+        await Should.ThrowAsync<NameConflictException>(a.JoinAsync(Cancellation));
+        a.NameConflict.IsCancellationRequested.ShouldBeTrue();
     }
 
     [Fact]
@@ -90,8 +90,8 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await a.JoinAsync(Cancellation);
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using CancellationTokenRegistration end = a.NameTaken.Register(() => ended.TrySetResult());
-        _members.Live(new Member("a", "rival.test:7946") { Instance = 7 });
+        await using CancellationTokenRegistration end = a.NameConflict.Register(() => ended.TrySetResult());
+        _members.Live(new Member("a", "rival.test:7946") { RunId = 7 });
 
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
@@ -99,7 +99,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         (await _members.Log.WaitForAsync("Another node named 'a' is running")).ShouldContain("rival.test:7946");
     }
 
-    protected override async Task<IMembership> StartAsync(params Member[] members)
+    protected override async Task<IMembershipProvider> StartAsync(params Member[] members)
     {
         EtcdMembership source = _members.Join("a", _etcd.Endpoint);
         await TryChangeAsync(source, members);
@@ -107,7 +107,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         return source;
     }
 
-    protected override async Task<bool> TryChangeAsync(IMembership source, params Member[] members)
+    protected override async Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members)
     {
         string[] names = [.. members.Select(member => member.Name)];
         foreach (string gone in _others.Keys.Except(names))
@@ -124,10 +124,10 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         return true;
     }
 
-    protected override IMembership StartUnanswered() => _members.Join(
+    protected override IMembershipProvider StartUnanswered() => _members.Join(
         "a", new EtcdOptions { Endpoints = [new Uri($"http://127.0.0.1:{Ports.Next()}")] }, _time);
 
-    protected override async Task<bool> TryFailAsync(IMembership source)
+    protected override async Task<bool> TryFailAsync(IMembershipProvider source)
     {
         await _etcd.KillAsync();
         await _members.Log.WaitForAsync("Watching the members failed");

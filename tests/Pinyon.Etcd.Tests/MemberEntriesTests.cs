@@ -16,12 +16,12 @@ public sealed class MemberEntriesTests
     [InlineData("""{"address":"b.test:1","state":"Asleep"}""")]
     [InlineData("""{"address":null}""")]
     public void Entry_ThatIsNoMember_IsNone(string value) =>
-        MemberEntries.Read("b", ByteString.CopyFromUtf8(value)).ShouldBeNull();
+        MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8(value)).ShouldBeNull();
 
     // Only a node's own doubt makes a member suspect, and only that doubt removes a suspect.
     [Fact]
     public void Entry_ThatSaysSuspect_IsAlive() =>
-        MemberEntries.Read("b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
+        MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
             .ShouldNotBeNull().State.ShouldBe(MemberState.Alive);
 
     [Fact]

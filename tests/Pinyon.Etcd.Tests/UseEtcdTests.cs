@@ -25,7 +25,7 @@ public sealed class UseEtcdTests
             await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
         }
 
-        NodeOf(a).Ring.ShouldBe(NodeOf(b).Ring);
+        NodeOf(a).RingChecksum.ShouldBe(NodeOf(b).RingChecksum);
     }
 
     [Fact]

@@ -59,7 +59,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     [Fact]
     public async Task Call_WhoseRequestWaitsForTheBudget_IsUnreachable()
     {
-        using BudgetShare all = _transport.Budgets.RequestsSent.TryEnter(Quarter)!;
+        using BudgetReservation all = _transport.Budgets.RequestsSent.TryReserve(Quarter)!;
         PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);   // a single value would take nothing
         Task<PeerReply> asked = AskAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
         await _time.WhenTimersAsync(2);
@@ -73,7 +73,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     [Fact]
     public async Task Call_WhoseReplyWaitsForTheBudget_IsUnreachableAndHoldsNothing()
     {
-        BudgetShare all = _transport.Budgets.RepliesTaken.TryEnter(Quarter)!;
+        BudgetReservation all = _transport.Budgets.RepliesReceived.TryReserve(Quarter)!;
         Task<PeerReply> asked = AskAsync(PeerRequests.Get([1], [2]));
         await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
 
@@ -81,10 +81,10 @@ public sealed class DisposedPeerTests : IAsyncLifetime
 
         await FaultAsync(asked);
         all.Dispose();
-        _transport.Budgets.RepliesTaken.Statistics.Bytes.ShouldBe(0);
+        _transport.Budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0);
     }
 
-    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.AskAsync(request, Long, Token).AsTask();
+    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.SendAsync(request, Long, Token).AsTask();
 
     private static async Task<PeerException> FaultAsync(Task<PeerReply> asked)
     {

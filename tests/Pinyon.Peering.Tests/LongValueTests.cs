@@ -36,10 +36,10 @@ public sealed class LongValueTests : IAsyncDisposable
         (PinyonNode ownerNode, Member owner) = await StartAsync("c");
         (PinyonNode askedNode, Member asked) = await StartAsync("b", owner);
         PinyonNode node = Start("a", A, asked);
-        CacheKey key = Keys().First(key => node.OwnerOf(key).Name == "b" && askedNode.OwnerOf(key).Name == "c");
-        await ownerNode.Group(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b" && askedNode.GetOwner(key).Name == "c");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
 
-        CacheEntry? entry = await node.Group(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
+        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 
         entry.ShouldNotBeNull().Value.Length.ShouldBe(Long);
     }
@@ -49,9 +49,9 @@ public sealed class LongValueTests : IAsyncDisposable
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
-        CacheKey key = Keys().First(key => node.OwnerOf(key).Name == "b");
-        await ownerNode.Group(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
-        CacheEntry? entry = await node.Group(PinyonNodeOptions.DefaultGroup).OpenAsync(key, Token);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
+        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).OpenAsync(key, Token);
         await using Stream stream = entry.ShouldNotBeNull().Stream.ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
         await stream.ReadExactlyAsync(new byte[100_000], leaving.Token);
@@ -67,13 +67,13 @@ public sealed class LongValueTests : IAsyncDisposable
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
-        CacheKey key = Keys().First(key => node.OwnerOf(key).Name == "b");
-        await ownerNode.Group(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[Long]), Token);
 
-        await node.Group(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
+        await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 
-        BudgetStatistics wholes = node.Budgets.WholeValues.Statistics;
-        (wholes.MostBytes, wholes.Bytes).ShouldBe((Long, 0));
+        BudgetStatistics wholes = node.Budgets.Reassembly.Statistics;
+        (wholes.PeakBytes, wholes.Bytes).ShouldBe((Long, 0));
     }
 
     [Fact]
@@ -81,10 +81,10 @@ public sealed class LongValueTests : IAsyncDisposable
     {
         (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);
         PinyonNode node = Start("a", A, replica);
-        CacheKey key = Keys().First(key => node.OwnerOf(key).Name == "a");
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "a");
         byte[] value = new byte[Long];
         new Random(1).NextBytes(value);
-        await node.Group(Replicated).SetAsync(key, new CacheValue(value), Token);   // connections and pools are there
+        await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);   // connections and pools are there
 
         // Pools grow now and then: a copy of the value would be there each time.
         const int Times = 5;
@@ -92,13 +92,13 @@ public sealed class LongValueTests : IAsyncDisposable
         for (int i = 0; i < Times; i++)
         {
             long before = GC.GetTotalAllocatedBytes(precise: true);
-            await node.Group(Replicated).SetAsync(key, new CacheValue(value), Token);
+            await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);
             least = Math.Min(least, GC.GetTotalAllocatedBytes(precise: true) - before);
         }
 
         least.ShouldBeLessThan(Long);
-        node.Group(Replicated).Statistics.Replicas.Kept.ShouldBe(1 + Times);
-        replicaNode.Group(Replicated).Statistics.Store.Entries.ShouldBe(1);
+        node.GetGroup(Replicated).Statistics.Replicas.Replicated.ShouldBe(1 + Times);
+        replicaNode.GetGroup(Replicated).Statistics.Store.Entries.ShouldBe(1);
     }
 
     [Theory]
@@ -111,11 +111,11 @@ public sealed class LongValueTests : IAsyncDisposable
             new PeeringOptions { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", transport, A, owner);
-        CacheKey[] keys = [.. Keys().Where(key => node.OwnerOf(key).Name == "b").Take(2)];
-        Group owned = ownerNode.Group(PinyonNodeOptions.DefaultGroup);
+        CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];
+        CacheGroup owned = ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup);
         await owned.SetAsync(keys[0], new CacheValue(new byte[Long]), Token);
         await owned.SetAsync(keys[1], new CacheValue(new byte[100_000]), Token);
-        Group group = node.Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         Task[] slow = [.. Enumerable.Range(0, Slow).Select(async _ =>
         {
             CacheEntry? entry = await group.OpenAsync(keys[0], Token);
@@ -126,7 +126,7 @@ public sealed class LongValueTests : IAsyncDisposable
         (await group.GetAsync(keys[1], Token)).ShouldNotBeNull().Length.ShouldBe(100_000);
 
         await Task.WhenAll(slow);
-        transport.Budgets.RepliesTaken.Statistics.Waited.ShouldBeGreaterThan(0);
+        transport.Budgets.RepliesReceived.Statistics.Waited.ShouldBeGreaterThan(0);
     }
 
     private static IEnumerable<CacheKey> Keys() => Enumerable.Range(0, 10_000).Select(i => new CacheKey($"key-{i}"));

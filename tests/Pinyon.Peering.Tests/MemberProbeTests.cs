@@ -13,9 +13,9 @@ public sealed class MemberProbeTests : IPeerHandler
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    PeerHello IPeerHandler.Hello => new("node1", Instance: 7, Clock: 1);
+    PeerHello IPeerHandler.Hello => new("node1", RunId: 7, Clock: 1);
 
-    ValueTask<PeerReply> IPeerHandler.AnswerAsync(PeerRequest request, CancellationToken cancellationToken) =>
+    ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
         throw new InvalidOperationException("A probe asks for nothing.");
 
     [Theory]
@@ -31,9 +31,9 @@ public sealed class MemberProbeTests : IPeerHandler
         await using GrpcHost host = await GrpcHost.StartAsync(this, options);
         using var transport = new PeerTransport(options);
 
-        Member? found = await transport.AskAsync(new HostPort("127.0.0.1", host.Address.Port), Token);
+        Member? found = await transport.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token);
 
-        found.ShouldBe(new Member("node1", host.Address.Authority) { Instance = 7 });
+        found.ShouldBe(new Member("node1", host.Address.Authority) { RunId = 7 });
         host.Complaints.ShouldBeEmpty();
     }
 
@@ -45,7 +45,7 @@ public sealed class MemberProbeTests : IPeerHandler
         using var stranger = new PeerTransport(
             new PeeringOptions { Identity = MemberFiles.WithSecret("node2", new string('7', 64)) });
 
-        (await stranger.AskAsync(new HostPort("127.0.0.1", host.Address.Port), Token)).ShouldBeNull();
+        (await stranger.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token)).ShouldBeNull();
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class MemberProbeTests : IPeerHandler
         using var transport = new PeerTransport(new PeeringOptions { TimeProvider = time });
         var address = new HostPort("127.0.0.1", ((IPEndPoint)frozen.LocalEndpoint).Port);
 
-        Task<Member?> asked = transport.AskAsync(address, Token).AsTask();
+        Task<Member?> asked = transport.ProbeAsync(address, Token).AsTask();
         using TcpClient taken = await frozen.AcceptTcpClientAsync(Token);
         asked.IsCompleted.ShouldBeFalse();
         time.Advance(TimeSpan.FromSeconds(2));

@@ -63,8 +63,8 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
         for (int round = 0; round < Rounds; round++) links.Add(await JoinAndLeaveAsync(round));
         await ClosedAsync();
 
-        _transport.Peers.ShouldBeLessThanOrEqualTo(1);
-        _node.Views.Leases.Count.ShouldBeLessThanOrEqualTo(1, "the last one, until the next member joins");
+        _transport.PeerCount.ShouldBeLessThanOrEqualTo(1);
+        _node.Views.ReadLeases.Count.ShouldBeLessThanOrEqualTo(1, "the last one, until the next member joins");
         await EventuallyAsync(() => Threads() <= threads + 10, () => $"{threads} threads became {Threads()}");
         await EventuallyAsync(() => Sockets() <= sockets + 4, () => $"{sockets} sockets became {Sockets()}");
         await EventuallyAsync(() => Alive(links) <= 3, () => $"{Alive(links)} of {Rounds} links are in memory");
@@ -75,31 +75,31 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
     private async Task<WeakReference> JoinAndLeaveAsync(int round)
     {
         await SetAsync(A, _b);
-        Group group = _node.Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = _node.GetGroup(PinyonNodeOptions.DefaultGroup);
         CacheKey key = Enumerable.Range(0, 1000)
             .Select(i => new CacheKey($"key-{round}-{i}"))
-            .First(key => _node.OwnerOf(key).Name == "b");
+            .First(key => _node.GetOwner(key).Name == "b");
         await group.SetAsync(key, new CacheValue(new byte[TooLongForALane]), Token);
-        (await group.TryGetAsync(key, Token))!.Value.Value.Length.ShouldBe(TooLongForALane);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(TooLongForALane);
         await group.SetAsync(key, new CacheValue(new byte[10]), Token);
-        (await group.TryGetAsync(key, Token))!.Value.Value.Length.ShouldBe(10);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(10);
         WeakReference link = LinkToB();
         await SetAsync(A);
         return link;
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private WeakReference LinkToB() => new(_node.View.Find("b").ShouldNotBeNull());
+    private WeakReference LinkToB() => new(_node.View.FindLink("b").ShouldNotBeNull());
 
     private Task SetAsync(params Member[] members)
     {
         _list.Set(members);
-        return _node.Views.CatchUpAsync();
+        return _node.Views.RefreshAsync();
     }
 
     /// <summary>One link stays, because the member says that it still has slots.</summary>
     private Task ClosedAsync() =>
-        EventuallyAsync(() => _node.Views.Retired <= 1, () => $"{_node.Views.Retired} links are not closed");
+        EventuallyAsync(() => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
 
     private static int Alive(List<WeakReference> links)
     {
@@ -132,7 +132,7 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
         }
     }
 
-    private static PinyonNode Start(string name, IMembership list, PeerTransport transport) => new(
+    private static PinyonNode Start(string name, IMembershipProvider list, PeerTransport transport) => new(
         new PinyonNodeOptions
         {
             Name = name,

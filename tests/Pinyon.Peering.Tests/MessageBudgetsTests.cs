@@ -88,9 +88,9 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         byte[] value = new byte[Large];
         new Random(7).NextBytes(value);
 
-        await Task.WhenAll(Keys(40).Select(key => peer.AskAsync(Set(key, value), Long, Token).AsTask()));
+        await Task.WhenAll(Keys(40).Select(key => peer.SendAsync(Set(key, value), Long, Token).AsTask()));
         PeerReply[] replies = await Task.WhenAll(
-            Keys(40).Select(key => peer.AskAsync(Get(key), Long, Token).AsTask()));
+            Keys(40).Select(key => peer.SendAsync(Get(key), Long, Token).AsTask()));
 
         foreach (PeerReply reply in replies)
         {
@@ -101,13 +101,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         foreach (MessageBudget room in new[]
         {
-            _transport.Budgets.RequestsSent, Owners.RequestsTaken, _transport.Budgets.RepliesTaken,
+            _transport.Budgets.RequestsSent, Owners.RequestsReceived, _transport.Budgets.RepliesReceived,
         })
         {
-            room.Statistics.MostBytes.ShouldBeInRange(Large, Quarter);
+            room.Statistics.PeakBytes.ShouldBeInRange(Large, Quarter);
         }
 
-        (_transport.Budgets.RequestsSent.Statistics.Waited + _transport.Budgets.RepliesTaken.Statistics.Waited)
+        (_transport.Budgets.RequestsSent.Statistics.Waited + _transport.Budgets.RepliesReceived.Statistics.Waited)
             .ShouldBeGreaterThan(0);
         await ShouldBeEmptyAsync();
     }
@@ -118,17 +118,17 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         IPeer peer = Connect(_host, _transport);
         byte[] value = new byte[3 << 20];
 
-        await Task.WhenAll(Keys(4).Select(key => peer.AskAsync(Set(key, value), Long, Token).AsTask()));
+        await Task.WhenAll(Keys(4).Select(key => peer.SendAsync(Set(key, value), Long, Token).AsTask()));
 
-        Owners.RequestsTaken.Statistics.MostBytes.ShouldBeInRange(value.Length, value.Length + 100);
+        Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeInRange(value.Length, value.Length + 100);
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
     public async Task Request_NoRoomHere_IsBusyAndNeverSent()
     {
-        using BudgetShare all = TakeAll(_slow.Budgets.RequestsSent);
-        Task<PeerReply> asked = Connect(_heldHost, _slow).AskAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+        using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
+        Task<PeerReply> asked = Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
         await _time.WhenTimersAsync(2);
 
         _time.Advance(Long);
@@ -140,10 +140,10 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     [Fact]
     public async Task Request_NoRoomAtTheOwner_IsBusyBeforeItsTimeIsOver()
     {
-        using BudgetShare all = TakeAll(Owners.RequestsTaken);
+        using BudgetReservation all = TakeAll(Owners.RequestsReceived);
         Task<PeerReply> asked = Connect(_heldHost, _transport)
-            .AskAsync(Set("k", new byte[Large]), Long, Token).AsTask();
-        while (Owners.RequestsTaken.Statistics.Waiting == 0)
+            .SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+        while (Owners.RequestsReceived.Statistics.Waiting == 0)
         {
             asked.IsCompleted.ShouldBeFalse();
             await Task.Yield();
@@ -155,22 +155,22 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         fault.Failure.ShouldBe(PeerFailure.Busy);
         fault.Message.ShouldContain("bytes of the message budget");
         _held.Requests.ShouldBeEmpty();
-        Owners.RequestsTaken.Statistics.Refused.ShouldBe(1);
+        Owners.RequestsReceived.Statistics.Refused.ShouldBe(1);
     }
 
     [Fact]
     public async Task Reply_NoRoomHere_IsBusy()
     {
         await SetAsync("k");
-        using BudgetShare all = TakeAll(_slow.Budgets.RepliesTaken);
-        Task<PeerReply> asked = Connect(_host, _slow).AskAsync(Get("k"), Long, Token).AsTask();
+        using BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
+        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, Token).AsTask();
         await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
 
         _time.Advance(Long);
 
         (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
         all.Dispose();
-        _ownersTime.Advance(2 * ParkedReplies.Life);   // nothing has asked for it
+        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout);   // nothing has asked for it
         await ShouldBeEmptyAsync();
     }
 
@@ -178,18 +178,18 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async Task Reply_CallerLeavesWhileItWaits_HoldsNothingAtEitherEnd()
     {
         await SetAsync("k");
-        BudgetShare all = TakeAll(_slow.Budgets.RepliesTaken);
+        BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
         using var leaving = new CancellationTokenSource();
-        Task<PeerReply> asked = Connect(_host, _slow).AskAsync(Get("k"), Long, leaving.Token).AsTask();
+        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, leaving.Token).AsTask();
         await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
 
         await leaving.CancelAsync();
 
         await Should.ThrowAsync<OperationCanceledException>(asked);
         all.Dispose();
-        _slow.Budgets.RepliesTaken.Statistics.ShouldBe(
-            new BudgetStatistics { MostBytes = 2 * Quarter, Waited = 1 });
-        _ownersTime.Advance(2 * ParkedReplies.Life);   // nothing has asked for it
+        _slow.Budgets.RepliesReceived.Statistics.ShouldBe(
+            new BudgetStatistics { PeakBytes = 2 * Quarter, Waited = 1 });
+        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout);   // nothing has asked for it
         await ShouldBeEmptyAsync();
     }
 
@@ -205,20 +205,20 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             Items = [new PeerItem("k", new byte[Large]) { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }],
         };
 
-        await FaultAsync(Connect(broken, _transport).AskAsync(update, Long, Token).AsTask());
+        await FaultAsync(Connect(broken, _transport).SendAsync(update, Long, Token).AsTask());
 
-        _transport.Budgets.RepliesTaken.Statistics.MostBytes.ShouldBe(Large);
+        _transport.Budgets.RepliesReceived.Statistics.PeakBytes.ShouldBe(Large);
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
     public async Task Reply_WithoutValues_NeedsNoRoom()
     {
-        using BudgetShare all = TakeAll(_transport.Budgets.RepliesTaken);
+        using BudgetReservation all = TakeAll(_transport.Budgets.RepliesReceived);
         PeerItem[] items = [.. Keys(20_000).Select(key => new PeerItem(new CacheKey(key)))];
         PeerRequest delete = Set("k", []) with { Operation = PeerOperation.Delete, Items = items };
 
-        PeerReply reply = await Connect(_host, _transport).AskAsync(delete, Long, Token);
+        PeerReply reply = await Connect(_host, _transport).SendAsync(delete, Long, Token);
 
         reply.Results.Length.ShouldBe(items.Length);
     }
@@ -228,8 +228,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         _held.FailsNext = true;
 
-        (await FaultAsync(Connect(_heldHost, _transport).AskAsync(Set("k", new byte[Large]), Long, Token).AsTask()))
-            .Failure.ShouldBe(PeerFailure.Broken);
+        (await FaultAsync(Connect(_heldHost, _transport).SendAsync(Set("k", new byte[Large]), Long, Token).AsTask()))
+            .Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         await ShouldBeEmptyAsync();
     }
@@ -240,10 +240,10 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         string name = new('n', 300);
         PeerRequest wrong = Set("k", new byte[Large]) with { Group = name };
 
-        (await FaultAsync(Connect(_heldHost, _transport).AskAsync(wrong, Long, Token).AsTask()))
-            .Failure.ShouldBe(PeerFailure.Broken);
+        (await FaultAsync(Connect(_heldHost, _transport).SendAsync(wrong, Long, Token).AsTask()))
+            .Failure.ShouldBe(PeerFailure.InvalidMessage);
 
-        Owners.RequestsTaken.Statistics.MostBytes.ShouldBeGreaterThan(Large);
+        Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeGreaterThan(Large);
         await ShouldBeEmptyAsync();
     }
 
@@ -252,13 +252,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         _held.Hold();
         Task<PeerReply> asked = Connect(_heldHost, _transport)
-            .AskAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+            .SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
         await _held.Arrived;
 
         _ownersTime.Advance(Long);
 
         (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.TimedOut);
-        Owners.RequestsTaken.Statistics.Bytes.ShouldBeGreaterThan(Large);
+        Owners.RequestsReceived.Statistics.Bytes.ShouldBeGreaterThan(Large);
         _held.Release();
         await ShouldBeEmptyAsync();
     }
@@ -270,7 +270,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         Task<StatusCode> calling = client.StallAsync(HalfOfLarge, Token);
         await OwnerHoldsOneAsync(calling);
 
-        _ownersTime.Advance(CallLimits.StepTime);
+        _ownersTime.Advance(BulkCallTimeouts.ProgressTimeout);
 
         (await calling).ShouldBe(StatusCode.DeadlineExceeded);
         await ShouldBeEmptyAsync();
@@ -279,12 +279,12 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     [Fact]
     public async Task Revoke_NoRoomAnywhere_IsCarriedOut()
     {
-        using BudgetShare sent = TakeAll(_transport.Budgets.RequestsSent);
-        using BudgetShare taken = TakeAll(Owners.RequestsTaken);
+        using BudgetReservation sent = TakeAll(_transport.Budgets.RequestsSent);
+        using BudgetReservation taken = TakeAll(Owners.RequestsReceived);
         PeerItem[] keys = [.. Keys(3_000).Select(key => new PeerItem(new CacheKey(new byte[100])))];
-        var revoke = new PeerRequest(PeerOperation.Revoke, "group", PeerRequests.Header, keys);
+        var revoke = new PeerRequest(PeerOperation.Invalidate, "group", PeerRequests.Header, keys);
 
-        PeerReply reply = await Connect(_host, _transport).AskAsync(revoke, Long, Token);
+        PeerReply reply = await Connect(_host, _transport).SendAsync(revoke, Long, Token);
 
         reply.Results.Length.ShouldBe(keys.Length);
     }
@@ -295,7 +295,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         PeerItem[] keys = [.. Enumerable.Range(0, 300).Select(_ => new PeerItem(new CacheKey(new byte[1_000])))];
         var request = new PeerRequest(PeerOperation.Get, "group", PeerRequests.Header, keys);
 
-        PeerReply reply = await Connect(_heldHost, _transport).AskAsync(request, Long, Token);
+        PeerReply reply = await Connect(_heldHost, _transport).SendAsync(request, Long, Token);
 
         reply.Results.Length.ShouldBe(keys.Length);
         await ShouldBeEmptyAsync();
@@ -315,19 +315,19 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private static PeerRequest Get(string key) => new(
         PeerOperation.Get,
         "group",
-        PeerRequests.Header with { Final = true },
+        PeerRequests.Header with { IsFinal = true },
         [new PeerItem(new CacheKey(key)), new PeerItem(new CacheKey(key + "b"))]);
 
     private static PeerRequest Set(string key, byte[] value) => new(
         PeerOperation.Set,
         "group",
-        PeerRequests.Header with { Final = true, NotAfter = ulong.MaxValue },
+        PeerRequests.Header with { IsFinal = true, NotAfter = ulong.MaxValue },
         [
             new PeerItem(new CacheKey(key), value.AsMemory(0, value.Length / 2)),
             new PeerItem(new CacheKey(key + "b"), value.AsMemory(value.Length / 2)),
         ]);
 
-    private static BudgetShare TakeAll(MessageBudget room) => room.TryEnter(2 * Quarter).ShouldNotBeNull();
+    private static BudgetReservation TakeAll(MessageBudget room) => room.TryReserve(2 * Quarter).ShouldNotBeNull();
 
     private static IPeer Connect(GrpcHost host, PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("node2", $"127.0.0.1:{host.Address.Port}"));
@@ -336,11 +336,11 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         await Should.ThrowAsync<PeerException>(asked);
 
     private async Task SetAsync(string key) =>
-        await Connect(_host, _transport).AskAsync(Set(key, new byte[Large]), Long, Token);
+        await Connect(_host, _transport).SendAsync(Set(key, new byte[Large]), Long, Token);
 
     private async Task OwnerHoldsOneAsync(Task calling)
     {
-        while (Owners.RequestsTaken.Statistics.Bytes != Large || _ownersTime.UntilNext != CallLimits.StepTime)
+        while (Owners.RequestsReceived.Statistics.Bytes != Large || _ownersTime.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout)
         {
             calling.IsCompleted.ShouldBeFalse();
             await Task.Yield();
@@ -354,10 +354,10 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         {
             foreach (MessageBudget room in new[]
             {
-                budgets.RequestsSent, budgets.RequestsTaken, budgets.RepliesSent, budgets.RepliesTaken,
+                budgets.RequestsSent, budgets.RequestsReceived, budgets.RepliesSent, budgets.RepliesReceived,
             })
             {
-                Task<BudgetShare?> all = room.EnterAsync(2 * Quarter, Long, Token).AsTask();
+                Task<BudgetReservation?> all = room.ReserveAsync(2 * Quarter, Long, Token).AsTask();
                 (await all.WaitAsync(Long, Token)).ShouldNotBeNull().Dispose();
             }
         }

@@ -37,7 +37,7 @@ public sealed class PeerTests : IDisposable
     public async Task Ask_EveryShortRequest_GoesByLane()
     {
         PeerItem set = new("k", new byte[60_000]);
-        PeerHeader final = PeerRequests.Header with { Final = true };
+        PeerHeader final = PeerRequests.Header with { IsFinal = true };
         PeerRequest[] requests =
         [
             PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load },
@@ -55,11 +55,11 @@ public sealed class PeerTests : IDisposable
         List<PeerOperation> arrived = [];
         foreach (PeerRequest _ in requests)
         {
-            (LaneFrame frame, byte[] message) = await lane.ReadAsync();
-            RequestCodec.Read(message, out PeerRequest? request).ShouldBe(WireFault.None);
+            (FrameHeader frame, byte[] message) = await lane.ReadAsync();
+            RequestCodec.Read(message, out PeerRequest? request).ShouldBe(ProtocolError.None);
             arrived.Add(request!.Operation);
             PeerResult[] results = [.. request.Items.Select(_ => new PeerResult(PeerStatus.NoSuchGroup))];
-            await lane.ReplyAsync(frame.Call, new PeerReply(1, 2, results));
+            await lane.ReplyAsync(frame.RequestId, new PeerReply(1, 2, results));
         }
 
         arrived.ShouldBe(requests.Select(request => request.Operation));
@@ -92,7 +92,7 @@ public sealed class PeerTests : IDisposable
         SynchronizationContext.SetSynchronizationContext(before);
     }
 
-    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.AskAsync(request, Long, Token).AsTask();
+    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.SendAsync(request, Long, Token).AsTask();
 
     private sealed class IdleContext : SynchronizationContext
     {

@@ -68,7 +68,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         ]);
         _handler.Requests.ShouldAllBe(request => request.Header == PeerRequests.Header && request.Group == "group");
         _handler.Requests.ElementAt(2).Items[0].Value.ToArray().ShouldBe([7]);
-        _handler.Requests.ElementAt(4).Items[0].State.ShouldBe(new PeerState(5));
+        _handler.Requests.ElementAt(4).Items[0].State.ShouldBe(new PeerEntryState(5));
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[1000])]);
 
         (await FailAsync(timid, PeerRequests.Set("k"u8, new byte[1000]))).Failure.ShouldBe(PeerFailure.TooLarge);
-        (await FailAsync(timid, PeerRequests.Get("k"u8))).Failure.ShouldBe(PeerFailure.Broken);
+        (await FailAsync(timid, PeerRequests.Get("k"u8))).Failure.ShouldBe(PeerFailure.InvalidMessage);
         (await FailAsync(bold, PeerRequests.Set("k"u8, new byte[65 << 20]))).Failure.ShouldBe(PeerFailure.TooLarge);
     }
 
@@ -115,12 +115,12 @@ public sealed class PeerTransportTests : IAsyncLifetime
     {
         IPeer peer = Connect(_host.Address.Port);
         _handler.Answer = _ => throw new InvalidOperationException("bug");
-        (await FailAsync(peer, PeerRequests.Get("k"u8))).Failure.ShouldBe(PeerFailure.Broken);
+        (await FailAsync(peer, PeerRequests.Get("k"u8))).Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         _handler.Answer = _ => new PeerReply(1, 2, []);
         PeerException fault = await FailAsync(peer, PeerRequests.Get("k"u8));
 
-        fault.Failure.ShouldBe(PeerFailure.Broken);
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldContain("0 results for 1 items");
     }
 
@@ -129,7 +129,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     {
         PeerException fault = await FailAsync(Connect(_host.Address.Port), PeerRequests.Get(""u8));
 
-        fault.Failure.ShouldBe(PeerFailure.Broken);
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldContain("A key is empty.");
         _handler.Requests.ShouldBeEmpty();
     }
@@ -187,7 +187,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         PeerException fault = await FailAsync(Connect(web.Address.Port), PeerRequests.Get("k"u8));
 
         // The server answers 400 and closes; if the reset overtakes its answer, all that is seen is a lost connection.
-        fault.Failure.ShouldBeOneOf(PeerFailure.Broken, PeerFailure.Unreachable);
+        fault.Failure.ShouldBeOneOf(PeerFailure.InvalidMessage, PeerFailure.Unreachable);
     }
 
     [Fact]
@@ -196,7 +196,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         IPeer peer = Connect(_host.Address.Port);
 
         var fault = await Should.ThrowAsync<PeerException>(
-            async () => await peer.AskAsync(PeerRequests.Get("k"u8), TimeSpan.Zero, Token));
+            async () => await peer.SendAsync(PeerRequests.Get("k"u8), TimeSpan.Zero, Token));
 
         fault.Failure.ShouldBe(PeerFailure.TimedOut);
     }
@@ -207,7 +207,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         IPeer peer = Connect(_host.Address.Port);
 
         await Should.ThrowAsync<OperationCanceledException>(
-            async () => await peer.AskAsync(PeerRequests.Get("k"u8), Long, new CancellationToken(canceled: true)));
+            async () => await peer.SendAsync(PeerRequests.Get("k"u8), Long, new CancellationToken(canceled: true)));
     }
 
     [Theory]
@@ -225,7 +225,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         ((IPeerTransport)(transport ?? _transport)).Connect(new Member("node2", $"127.0.0.1:{port}"));
 
     private static Task<PeerReply> AskAsync(IPeer peer, PeerRequest request) =>
-        peer.AskAsync(request, Long, Token).AsTask();
+        peer.SendAsync(request, Long, Token).AsTask();
 
     private static async Task<PeerException> FailAsync(IPeer peer, PeerRequest request) =>
         await Should.ThrowAsync<PeerException>(AskAsync(peer, request));

@@ -11,8 +11,8 @@ public sealed class HttpDialectsTests
     public async Task Paths_OnTheirPage_AreThoseOfTheTable()
     {
         string rows = string.Concat((await RoutesAsync()).SkipLast(1).Select(route =>
-            $"| `/{route.Path}{(route.Path.EndsWith('/') ? "…" : "")}` | {route.Needs(isRead: true)} "
-                + $"| {(route.IsReadOnly ? "–" : route.Needs(isRead: false))} |\n")).ToLowerInvariant();
+            $"| `/{route.Path}{(route.Path.EndsWith('/') ? "…" : "")}` | {route.GetRequiredPermission(isRead: true)} "
+                + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
 
         GeneratedPage.ShouldBeCurrent("protocols/http.md", page =>
             $"{page.Split("-->")[0]}-->\n\n| path | right for GET and HEAD | for other methods |\n|---|---|---|\n"
@@ -49,6 +49,6 @@ public sealed class HttpDialectsTests
     {
         using var scene = new Scene();
         await using WebApplication app = ServerHost.Build(scene.OptionsOf("--memory", "16MB"));
-        return app.Services.GetRequiredService<HttpDialects>().Routes;
+        return app.Services.GetRequiredService<HttpRouteTable>().Routes;
     }
 }

@@ -17,7 +17,7 @@ public sealed class LoaderCheckTests
                 + $"files=file:{scene.Directory};check-key=a");
         await using var output = new StringWriter();
 
-        int code = await LoaderCheck.PrintAsync(options, output, TimeProvider.System);
+        int code = await LoaderChecker.RunCheckCommandAsync(options, output, TimeProvider.System);
 
         code.ShouldBe(ExitCodes.LoaderFailed);
         string[] lines = output.ToString().Split(Environment.NewLine);

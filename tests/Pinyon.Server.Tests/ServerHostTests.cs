@@ -27,7 +27,7 @@ public sealed class ServerHostTests : IDisposable
         using var scene = new Scene();
         WebApplication app = ServerHost.Build(
             scene.OptionsOf("--name", "me", "--members-file", file, "--memory", "16MB", "--peer-listen", "2"), _time);
-        var source = app.Services.GetRequiredService<IMembership>();
+        var source = app.Services.GetRequiredService<IMembershipProvider>();
         await WriteAsync("me=me.test:1, you=you.test:1");
         source.Current.Members.Length.ShouldBe(2);
 
@@ -58,7 +58,7 @@ public sealed class ServerHostTests : IDisposable
 
         var fault = await Should.ThrowAsync<Exception>(app.StartAsync(TestContext.Current.CancellationToken));
 
-        StartFaults.Of(fault).ShouldHaveSingleItem().ShouldContain($"127.0.0.1:{port}");
+        StartupErrors.GetMessages(fault).ShouldHaveSingleItem().ShouldContain($"127.0.0.1:{port}");
         log.Lines.ShouldBeEmpty();
     }
 
@@ -86,7 +86,7 @@ public sealed class ServerHostTests : IDisposable
         using var log = new ErrorLines();
         app.Services.GetRequiredService<ILoggerFactory>().AddProvider(log);
 
-        LifeLog life = app.Services.GetServices<IHostedService>().OfType<LifeLog>().Single();
+        LifetimeLog life = app.Services.GetServices<IHostedService>().OfType<LifetimeLog>().Single();
         await life.StartedAsync(TestContext.Current.CancellationToken);
 
         log.Lines.ShouldBe(!isWarned ? [] :
@@ -98,7 +98,7 @@ public sealed class ServerHostTests : IDisposable
 
     [Fact]
     public void StartFaults_OfAnExceptionThatNobodyExpects_AreNone() =>
-        StartFaults.Of(new InvalidOperationException()).ShouldBeEmpty();
+        StartupErrors.GetMessages(new InvalidOperationException()).ShouldBeEmpty();
 
     private sealed class ErrorLines : ILoggerProvider, ILogger
     {

@@ -14,7 +14,7 @@ public sealed class StrangersLogTests : IDisposable
     [Fact]
     public void Flood_OfOneKind_IsALineAMinuteWithACount()
     {
-        using var log = new StrangersLog(_lines, _time);
+        using var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger logger = log.CreateLogger("Microsoft.AspNetCore.Server.Kestrel.Http2");
 
         for (int i = 1; i <= 29; i++) Write(logger, LogLevel.Critical, i);
@@ -34,7 +34,7 @@ public sealed class StrangersLogTests : IDisposable
     [Fact]
     public void Lines_OfOtherKinds_AreWrittenAsTheyAre()
     {
-        using var log = new StrangersLog(_lines, _time);
+        using var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger strangers = log.CreateLogger("Pinyon.Peering.PeerServer");
 
         for (int i = 0; i < 3; i++) Write(strangers, LogLevel.Information, i);
@@ -48,7 +48,7 @@ public sealed class StrangersLogTests : IDisposable
     [Fact]
     public void End_BeforeTheMinuteIsOver_TellsTheCount()
     {
-        var log = new StrangersLog(_lines, _time);
+        var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger logger = log.CreateLogger("Microsoft.AspNetCore");
         Write(logger, LogLevel.Warning, 1);
         Write(logger, LogLevel.Warning, 2);

@@ -31,7 +31,7 @@ public sealed class TextLogTests
         var time = new FakeTimeProvider(new DateTimeOffset(2026, 1, 2, 7, 8, 9, 10, TimeSpan.Zero));
         using var text = new StringWriter();
         var entry = new LogEntry<string>(level, category, default, message, fault, (state, _) => state);
-        new TextLog(time).Write(entry, scopeProvider: null, text);
+        new TextLogFormatter(time).Write(entry, scopeProvider: null, text);
         return text.ToString();
     }
 }

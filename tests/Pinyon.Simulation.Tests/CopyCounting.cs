@@ -13,9 +13,9 @@ internal sealed class CopyCounting
 
     public void Add(SimulatedNode node)
     {
-        CopyStatistics copies = node.Group.Statistics.Copies;
+        NearCacheStatistics copies = node.Group.Statistics.NearCache;
         Hits += copies.Hits;
-        Revoked += copies.Revoked;
+        Revoked += copies.Invalidations;
         LeaseWaits += node.Node.Statistics.LeaseWaits;
         LeasesLost += node.Node.Statistics.LeasesLost;
     }

@@ -38,7 +38,7 @@ internal static class Faults
         SimulatedNode node = world.AnyNode();
         TimeSpan jump = world.UpTo(2 * LongestJump) - LongestJump;
         world.Events.AddFault($"the clock of {node.Member.Name} jumps by {jump.TotalSeconds:F0} s");
-        node.Time.Jump(jump);
+        node.Time.ShiftWallClock(jump);
     }
 
     /// <summary>Stops a process and resumes it: nothing is lost, but everything is late.</summary>
@@ -67,9 +67,9 @@ internal static class Faults
         world.Events.AddFault($"{way} is cut");
         await world.Watch.SufferAsync(async () =>
         {
-            world.SetLink(from, to, InProcessLink.Silent, isBothWays);
+            world.SetLink(from, to, InProcessLinkState.Silent, isBothWays);
             await world.PauseAsync(world.LongestFault);
-            world.SetLink(from, to, InProcessLink.Up, isBothWays);
+            world.SetLink(from, to, InProcessLinkState.Up, isBothWays);
             world.Events.Add($"{way} works again");
         });
     }
@@ -83,9 +83,9 @@ internal static class Faults
         world.Events.AddFault($"a split cuts off {string.Join(" and ", side.Select(node => node.Member.Name))}");
         await world.Watch.SufferAsync(async () =>
         {
-            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLink.Silent, isBothWays: true));
+            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Silent, isBothWays: true));
             await world.PauseAsync(longest);
-            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLink.Up, isBothWays: true));
+            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Up, isBothWays: true));
             world.Events.Add("the split heals");
         });
     }
@@ -122,7 +122,7 @@ internal static class Faults
     /// <summary>One loss alone: slots that have moved before are forgotten by their last holders.</summary>
     public static async Task FreezeOrKillAsync(World world)
     {
-        await world.PassAsync(world.AnyNode().Node.Views.LongestFarewell + LastBegin);
+        await world.PassAsync(world.AnyNode().Node.Views.OldViewTimeout + LastBegin);
         await (world.Random.Next(2) == 0 ? FreezeANodeAsync(world) : KillOneAsync(world));
     }
 

@@ -15,7 +15,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
         Scenario scenario = Calm with
         {
             Consistency = Consistency.LossyRegister,
-            OnEvent = happened => hits += happened.Kind is HybridEventKind.LocalHit ? 1 : 0,
+            OnEvent = happened => hits += happened.Kind is HybridCacheEventKind.LocalHit ? 1 : 0,
         };
 
         int operations = Seeds.Fewer.Sum(seed => Simulation.Run(scenario, seed).Count);

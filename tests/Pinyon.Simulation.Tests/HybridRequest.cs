@@ -28,7 +28,7 @@ internal sealed class HybridRequest(
     {
         // The meter ends with the services, so it keeps no world alive.
         using ServiceProvider services = new ServiceCollection()
-            .AddLogging().AddMetrics().AddSingleton(new ValueCodecs(new ServiceCollection().BuildServiceProvider()))
+            .AddLogging().AddMetrics().AddSingleton(new ValueCodecProvider(new ServiceCollection().BuildServiceProvider()))
             .BuildServiceProvider();
         return new(node.Group, new PinyonHybridCacheOptions { OnEvent = world.Scenario.OnEvent }, services);
     }

@@ -120,7 +120,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         SimulatedNode old = world.Nodes[_upgrades++ % world.Nodes.Count];
         await LeaveAsync(old);
         await world.PauseAsync(TimeSpan.FromSeconds(1));
-        world.Replace(old, Anew(old.Member.Name) with { Protocol = old.Member.Protocol + 1 }, Seeds());
+        world.Replace(old, Anew(old.Member.Name) with { ProtocolVersion = old.Member.ProtocolVersion + 1 }, Seeds());
         await _watch.WhenSettledAsync();
         _watch.Restarting = null;
     }
@@ -152,7 +152,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     }
 
     private Member Anew(string name) =>
-        new(name, $"{name}:7946") { Instance = (ulong)_random.NextInt64(1, long.MaxValue) };
+        new(name, $"{name}:7946") { RunId = (ulong)_random.NextInt64(1, long.MaxValue) };
 
     /// <summary>All members, or a seed that is down and only one that is not.</summary>
     private Member[] Seeds() =>
@@ -183,7 +183,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         bool wasLost = false;
         await world.PauseAsync(world.Scenario.SlowestNews);
         ((MutableMembership)node.Source).Set(members);
-        while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.Owners!.Members))
+        while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.SlotOwners!.Members))
         {
             await world.PassAsync(TimeSpan.FromMilliseconds(1));
             wasLost |= _watch.IsAnyLost();

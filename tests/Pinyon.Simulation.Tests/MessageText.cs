@@ -15,13 +15,13 @@ internal static class MessageText
     public static string Of(Member to, PeerRequest request, PeerReply? reply = null)
     {
         PeerHeader header = request.Header;
-        var text = new StringBuilder($"(ring {(byte)header.Ring:x2}) -> {to.Name} {request.Operation}");
-        text.Append(header.Final ? " final" : "").Append(header.StandIn > 0 ? $" in place {header.StandIn}" : "");
-        bool isOfSlots = request.Operation is PeerOperation.Take or PeerOperation.Give;
+        var text = new StringBuilder($"(ring {(byte)header.RingChecksum:x2}) -> {to.Name} {request.Operation}");
+        text.Append(header.IsFinal ? " final" : "").Append(header.FallbackRank > 0 ? $" in place {header.FallbackRank}" : "");
+        bool isOfSlots = request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots;
         foreach ((int i, PeerItem item) in request.Items.Index())
         {
-            if (!isOfSlots && !request.Operation.IsForAll() && item.Key.ToString() != Key) continue;
-            text.Append(isOfSlots ? item.Expected == 0 ? " offer" : "" : $" {Key}")
+            if (!isOfSlots && !request.Operation.IsBroadcast() && item.Key.ToString() != Key) continue;
+            text.Append(isOfSlots ? item.ExpectedVersion == 0 ? " offer" : "" : $" {Key}")
                 .Append(TextOf(item.Value.Span, item.State?.Version ?? 0, isOfSlots));
             if (reply?.Results[i] is not { } result) continue;
             text.Append($": {result.Status} {result.Owner?.Name}".TrimEnd())
@@ -36,7 +36,7 @@ internal static class MessageText
     {
         int slot = new CacheKey(Key!).Slot;
         var order = view.Members.Select((_, rank) => view.Members[view.Slots.MemberAt(slot, rank)].Name);
-        return $"(ring {(byte)view.Ring:x2}) sees {Key} as {view.States[slot]}: {string.Join(' ', order)}";
+        return $"(ring {(byte)view.RingChecksum:x2}) sees {Key} as {view.States[slot]}: {string.Join(' ', order)}";
     }
 
     private static string TextOf(ReadOnlySpan<byte> value, ulong version, bool isOfSlots) => isOfSlots

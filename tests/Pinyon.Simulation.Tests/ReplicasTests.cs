@@ -29,7 +29,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
                 : scenario.Settled,
             Ended = node =>
             {
-                kept += node.Group.Statistics.Replicas.Kept;
+                kept += node.Group.Statistics.Replicas.Replicated;
                 skipped += node.Group.Statistics.Replicas.Skipped;
             },
         };
@@ -51,8 +51,8 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         foreach (CacheKey key in keys.Select(key => new CacheKey(key)))
         {
             SimulatedNode node = world.AnyNode();
-            Member replica = node.Node.Members[node.Node.View.Slots.StandInOf(KeySlot.Of(key.Bytes.Span))];
-            PeerResult owned = await ReadAsync(world.NodeOf(node.Node.OwnerOf(key)), key, rank: 0);
+            Member replica = node.Node.Members[node.Node.View.Slots.FallbackOf(KeySlot.Of(key.Bytes.Span))];
+            PeerResult owned = await ReadAsync(world.NodeOf(node.Node.GetOwner(key)), key, rank: 0);
             PeerResult kept = await ReadAsync(world.NodeOf(replica), key, rank: 1);
 
             (kept.Status, kept.Version).ShouldBe((owned.Status, owned.Version), $"{key} at {replica}");
@@ -65,9 +65,9 @@ public sealed class ReplicasTests(ITestOutputHelper output)
 
     private static async Task<PeerResult> ReadAsync(SimulatedNode node, CacheKey key, int rank)
     {
-        var header = new PeerHeader(node.Node.Ring, Clock: 0, Final: false, NotAfter: 0) { StandIn = rank };
+        var header = new PeerHeader(node.Node.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0) { FallbackRank = rank };
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
-        return (await node.Node.Handler.AnswerAsync(request, TestContext.Current.CancellationToken)).Results[0];
+        return (await node.Node.Handler.HandleAsync(request, TestContext.Current.CancellationToken)).Results[0];
     }
 }

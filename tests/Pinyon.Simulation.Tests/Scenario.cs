@@ -75,7 +75,7 @@ internal sealed record Scenario(string Name)
     public Origin? Factories { get; init; }
 
     /// <summary>Gets the events of all HybridCaches.</summary>
-    public Action<HybridEvent>? OnEvent { get; init; }
+    public Action<HybridCacheEvent>? OnEvent { get; init; }
 
     /// <summary>Checks each node after all clients have finished.</summary>
     public Action<SimulatedNode> Ended { get; init; } = _ => { };

@@ -72,7 +72,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         : LookAsync(node, key);
 
     private Task LookAsync(SimulatedNode node, string key) =>
-        ReadAsync(node, key, () => node.Group.TryGetAsync(key));
+        ReadAsync(node, key, () => node.Group.GetIfPresentAsync(key));
 
     private async Task ReadAsync(SimulatedNode node, string key, Func<ValueTask<CacheEntry?>> read)
     {
@@ -188,7 +188,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
             null => OperationOutcome.Acknowledged,
             _ when !_mayFail && !WasFrozen => throw new InvalidOperationException(
                 $"P5: {operation.Kind} of {operation.Client} at {operation.Start.Time} failed: {error!.Message}"),
-            CacheFailure.Late or CacheFailure.NoOwner => OperationOutcome.Failed,
+            CacheFailure.DeadlineExceeded or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },
     };

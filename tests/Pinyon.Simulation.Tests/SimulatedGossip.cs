@@ -16,7 +16,7 @@ internal sealed class SimulatedGossip(World world)
     private static readonly TimeSpan Slowest = TimeSpan.FromMilliseconds(100);
 
     private readonly Dictionary<HostPort, SimulatedNode> _nodes = [];
-    private readonly Dictionary<(HostPort From, HostPort To), InProcessLink> _links = [];
+    private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
 
     /// <summary>The way of one process to the others.</summary>
     public IGossipTransport From(Member member, SimulatedProcess process) => new Sender(this, member.Address, process);
@@ -24,7 +24,7 @@ internal sealed class SimulatedGossip(World world)
     /// <summary>Hands what is sent to a node's address to this process from now on.</summary>
     public void Listen(SimulatedNode node) => _nodes[node.Member.Address] = node;
 
-    public void Set(Member from, Member to, InProcessLink link) => _links[(from.Address, to.Address)] = link;
+    public void Set(Member from, Member to, InProcessLinkState link) => _links[(from.Address, to.Address)] = link;
 
     private async Task SendAsync(HostPort from, HostPort to, ReadOnlyMemory<byte> message)
     {
@@ -34,7 +34,7 @@ internal sealed class SimulatedGossip(World world)
             throw new SocketException((int)SocketError.ConnectionRefused);
         }
 
-        if (_links.GetValueOrDefault((from, to)) is InProcessLink.Silent || world.Random.NextDouble() < Loss) return;
+        if (_links.GetValueOrDefault((from, to)) is InProcessLinkState.Silent || world.Random.NextDouble() < Loss) return;
         _ = DeliverAsync(node, message);
         if (world.Random.NextDouble() >= Duplication) return;
         await world.PauseAsync(Slowest);
@@ -50,7 +50,7 @@ internal sealed class SimulatedGossip(World world)
     private sealed class Sender(SimulatedGossip gossip, HostPort from, SimulatedProcess process) : IGossipTransport
     {
         public Task SendAsync(
-            GossipPeer to, ReadOnlyMemory<byte> message, bool afresh, CancellationToken cancellationToken) =>
+            GossipPeer to, ReadOnlyMemory<byte> message, bool useNewConnection, CancellationToken cancellationToken) =>
             process.IsStopped ? Task.CompletedTask : gossip.SendAsync(from, to.Address, message);
     }
 }

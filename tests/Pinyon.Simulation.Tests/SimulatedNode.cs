@@ -7,7 +7,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>A node of a simulated world, with the clocks that it sees, its source of members, and its way to the
 /// others.</summary>
 internal sealed record SimulatedNode(
-    PinyonNode Node, NodeTimeProvider Time, IMembership Source, SimulatedProcess Process)
+    PinyonNode Node, NodeTimeProvider Time, IMembershipProvider Source, SimulatedProcess Process)
 {
     /// <summary>Null: it has a list of members.</summary>
     public GossipMembership? Gossip => Source as GossipMembership;
@@ -17,10 +17,10 @@ internal sealed record SimulatedNode(
 
     public Member Member => Node.Self;
 
-    public Group Group { get; } = Node.Group(PinyonNodeOptions.DefaultGroup);
+    public CacheGroup Group { get; } = Node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>The group as a HybridCache; null before its first use.</summary>
     public PinyonHybridCache? Cache { get; set; }
 
-    public GroupOwner Owner { get; } = Node.OwnerFor(PinyonNodeOptions.DefaultGroup);
+    public LocalGroup Owner { get; } = Node.GetLocalGroup(PinyonNodeOptions.DefaultGroup);
 }

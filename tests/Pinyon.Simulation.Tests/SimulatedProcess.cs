@@ -10,7 +10,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     private static readonly AsyncLocal<SimulatedProcess> Answering = new();
 
     /// <summary>The newest version of the protocol that it says it speaks; it also speaks the one before.</summary>
-    public int Protocol { get; init; } = Member.CurrentProtocol;
+    public int Protocol { get; init; } = Member.CurrentProtocolVersion;
 
     /// <summary>How it has broken P1 or I7; null: it has not.</summary>
     public string? Offence { get; private set; }
@@ -35,26 +35,26 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     public PeerHello Hello => WithVersions(Handler!.Hello);
 
-    public IEnumerable<PeerFloors> Floors => Handler!.Floors;
+    public IEnumerable<GroupWatermarks> Watermarks => Handler!.Watermarks;
 
     public void Stop() => Stopping.Cancel();
 
-    public void Cleared(PeerFloors floors) => Handler!.Cleared(floors);
+    public void OnWatermarksReceived(GroupWatermarks watermarks) => Handler!.OnWatermarksReceived(watermarks);
 
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
         new Peer(this, member, network.Connect(member, new Observer(this, observer)));
 
-    public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         Answering.Value = this;
-        PeerReply? reply = IsStopped ? null : await Handler!.AnswerAsync(request, cancellationToken);
+        PeerReply? reply = IsStopped ? null : await Handler!.HandleAsync(request, cancellationToken);
         return IsStopped ? throw Ended() : reply!;
     }
 
     private static PeerException Ended() => new(PeerFailure.Unreachable, "The process has ended.");
 
     private PeerHello WithVersions(PeerHello hello) =>
-        hello with { Oldest = Math.Max(Member.CurrentProtocol, Protocol - 1), Newest = Protocol };
+        hello with { MinVersion = Math.Max(Member.CurrentProtocolVersion, Protocol - 1), MaxVersion = Protocol };
 
     private void Check(PeerOperation operation, TimeSpan timeout)
     {
@@ -66,21 +66,21 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     {
         public PeerHello Hello => process.WithVersions(link?.Hello ?? PeerHello.Unknown);
 
-        public IEnumerable<PeerFloors> Floors => link?.Floors ?? [];
+        public IEnumerable<GroupWatermarks> Watermarks => link?.Watermarks ?? [];
 
-        public void Cleared(PeerFloors floors) => link?.Cleared(floors);
+        public void OnWatermarksReceived(GroupWatermarks watermarks) => link?.OnWatermarksReceived(watermarks);
 
-        public void Opened(PeerHello hello) => link?.Opened(hello);
+        public void OnConnected(PeerHello hello) => link?.OnConnected(hello);
 
-        public void Replied(PeerReply reply) => link?.Replied(reply);
+        public void OnReply(PeerReply reply) => link?.OnReply(reply);
 
-        public void Failed(PeerException fault) => link?.Failed(fault);
+        public void OnFailure(PeerException exception) => link?.OnFailure(exception);
     }
 
     private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
         // Awaited here: what the node makes of the reply of a lane might continue on the thread pool.
-        public async ValueTask<PeerReply> AskAsync(
+        public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
             if (process.IsStopped) throw Ended();
@@ -89,7 +89,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
             if (isWrite) process.Writes.Add((to.Name, request));
             try
             {
-                PeerReply reply = await inner.AskAsync(request, timeout, cancellationToken);
+                PeerReply reply = await inner.SendAsync(request, timeout, cancellationToken);
                 process.Trace?.Invoke(MessageText.Of(to, request, reply));
                 return reply;
             }
@@ -108,7 +108,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         public void Dispose() => inner.Dispose();
 
         // A node that leaves does not log it, but still stands in for the member.
-        private static bool IsLoss(PeerRequest request, PeerException fault) => fault.IsSilence
-            || (request is { Operation: PeerOperation.Renew, Header.Ring: 0 } && fault.Failure is PeerFailure.TimedOut);
+        private static bool IsLoss(PeerRequest request, PeerException fault) => fault.IsUnresponsive
+            || (request is { Operation: PeerOperation.RenewReadLease, Header.RingChecksum: 0 } && fault.Failure is PeerFailure.TimedOut);
     }
 }

@@ -22,7 +22,7 @@ internal static class Simulation
         var events = new EventLog(time);
         try
         {
-            VirtualRun.Run(time, Limit, () => LiveAsync(scenario, time, seed, history, events));
+            VirtualTimeContext.Run(time, Limit, () => LiveAsync(scenario, time, seed, history, events));
             history.Check(scenario.Consistency);
             history.Visit(scenario.Rule);
         }

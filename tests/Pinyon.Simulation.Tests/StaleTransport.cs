@@ -16,18 +16,18 @@ internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, Ti
     {
         private readonly Dictionary<CacheKey, (PeerReply Reply, long Taken)> _copies = [];
 
-        public async ValueTask<PeerReply> AskAsync(
+        public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
             if (request.Operation is not PeerOperation.Get || request.Items.Length != 1)
             {
-                return await inner.AskAsync(request, timeout, cancellationToken);
+                return await inner.SendAsync(request, timeout, cancellationToken);
             }
 
             CacheKey key = request.Items[0].Key;
             if (!_copies.TryGetValue(key, out var copy) || time.GetElapsedTime(copy.Taken) > copiesLive)
             {
-                copy = (await inner.AskAsync(request, timeout, cancellationToken), time.GetTimestamp());
+                copy = (await inner.SendAsync(request, timeout, cancellationToken), time.GetTimestamp());
                 _copies[key] = copy;
             }
 

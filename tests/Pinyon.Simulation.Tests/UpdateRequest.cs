@@ -13,7 +13,7 @@ internal sealed class UpdateRequest(
 
     private const int LongestLife = 400;
 
-    private Group Group => node.Group;
+    private CacheGroup Group => node.Group;
 
     public Task AskAsync(Updates updates) => (updates, world.Random.NextDouble()) switch
     {

@@ -25,7 +25,7 @@ internal sealed class World : IAsyncDisposable
 
     private readonly ManualTimeProvider _time;
     private readonly HistoryRecorder _history;
-    private readonly INetwork _network;
+    private readonly ISimulatedNetwork _network;
     private readonly SimulatedGossip _gossip;
     private readonly SimulatedNode[] _nodes;
     private readonly List<SimulatedNode> _stopped = [];
@@ -52,7 +52,7 @@ internal sealed class World : IAsyncDisposable
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
                 new Member($"node{i}", $"node{i}:7946", weight: i > scenario.Guests ? 1 : 0)
                 {
-                    Instance = scenario.Gossips ? (ulong)i : 0,
+                    RunId = scenario.Gossips ? (ulong)i : 0,
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
         Watch = new WorldWatch(this, _nodes, history, time);
@@ -108,7 +108,7 @@ internal sealed class World : IAsyncDisposable
     /// A host does not serve before that either.</summary>
     public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync()
         : Scenario.ClockError == TimeSpan.Zero ? Task.CompletedTask
-        : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.AnswersAsync())));
+        : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.ProbeAsync())));
 
     /// <summary>Waits for a random time up to a maximum.</summary>
     public Task PauseAsync(TimeSpan longest) => Task.Delay(UpTo(longest), _time);
@@ -122,24 +122,24 @@ internal sealed class World : IAsyncDisposable
 
     public SimulatedNode NodeOf(Member member) => _nodes.Single(node => node.Member == member);
 
-    public void SetLink(SimulatedNode from, SimulatedNode to, InProcessLink link, bool isBothWays)
+    public void SetLink(SimulatedNode from, SimulatedNode to, InProcessLinkState link, bool isBothWays)
     {
-        _network.Set(from.Member, to.Member, link);
+        _network.SetLink(from.Member, to.Member, link);
         _gossip.Set(from.Member, to.Member, link);
         if (isBothWays) SetLink(to, from, link, isBothWays: false);
     }
 
-    public void BreakConnections(SimulatedNode one, SimulatedNode other) => _network.Break(one.Member, other.Member);
+    public void BreakConnections(SimulatedNode one, SimulatedNode other) => _network.BreakConnections(one.Member, other.Member);
 
     public void Freeze(SimulatedNode node)
     {
         node.Time.Freeze();
-        SetLinks(node, InProcessLink.Held);
+        SetLinks(node, InProcessLinkState.Held);
     }
 
     public void Thaw(SimulatedNode node)
     {
-        SetLinks(node, InProcessLink.Up);
+        SetLinks(node, InProcessLinkState.Up);
         node.Time.Thaw();
     }
 
@@ -147,7 +147,7 @@ internal sealed class World : IAsyncDisposable
     public void Stop(SimulatedNode node)
     {
         node.Process.Stop();
-        _network.End(node.Member);
+        _network.StopMember(node.Member);
         _stopped.Add(node);
         _time.CreateTimer(_ => node.Time.Freeze(), state: null, LongestEnd, Timeout.InfiniteTimeSpan);
     }
@@ -183,15 +183,15 @@ internal sealed class World : IAsyncDisposable
     {
         joins |= Scenario.Gossips;
         var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
-        var process = new SimulatedProcess(_network.Join(member, time))
+        var process = new SimulatedProcess(_network.CreateTransport(member, time))
         {
             GivesUp = Events.NoteLoss,
             Trace = MessageText.IsWanted
                 ? line => Console.WriteLine($"{_time.Elapsed.TotalSeconds,7:F3} s  {member.Name} {line}")
                 : null,
-            Protocol = member.Protocol,
+            Protocol = member.ProtocolVersion,
         };
-        IMembership source = Scenario.Gossips
+        IMembershipProvider source = Scenario.Gossips
             ? new GossipMembership(
                 new GossipOptions { Self = member, Seeds = [.. members.Select(each => each.Address)] },
                 _gossip.From(member, process),
@@ -238,7 +238,7 @@ internal sealed class World : IAsyncDisposable
         node.IsStarting = false;
     }
 
-    private void SetLinks(SimulatedNode node, InProcessLink link)
+    private void SetLinks(SimulatedNode node, InProcessLinkState link)
     {
         foreach (SimulatedNode other in _nodes.Union(_stopped).Where(other => other.Member.Name != node.Member.Name))
         {

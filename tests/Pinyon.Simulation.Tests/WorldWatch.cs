@@ -58,7 +58,7 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
             bool isAnyLost = IsAnyLost() || losses != world.Events.Losses || (isAnyBehind && IsChanging);
 
             // A member that has restarted, and is cut off then, is lost like any other until its link opens.
-            isAnyLost |= wasAnyLost && IsAnyLink(static (link, _) => link is { State: LinkState.Down, IsGone: false });
+            isAnyLost |= wasAnyLost && IsAnyLink(static (link, _) => link is { State: LinkState.Down, HasExited: false });
 
             // A slot that goes back to its owner changes hands like any other: its copies last for a lease (P3).
             bool mayHaveCopies = wasAnyLost && time.GetElapsedTime(_movedAt) < world.Scenario.CopiesOutlive;
@@ -90,7 +90,7 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
 
     /// <summary>Waits until spare replicas have brought what a lost owner had, or are not needed.</summary>
     public Task WhenNoneIsSpareAsync() =>
-        UntilAsync(() => !IsAnyBehind() && Array.TrueForAll(_views, static view => view?.States.Spare.IsEmpty ?? true));
+        UntilAsync(() => !IsAnyBehind() && Array.TrueForAll(_views, static view => view?.States.SpareSlots.IsEmpty ?? true));
 
     /// <summary>Writes down a time in which a key may have two members that answer for it.</summary>
     public void WriteDown(string what, Moment start, Moment end, bool mayLose = false)
@@ -115,11 +115,11 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         || _isAnyShared;
 
     /// <summary>Whether a replica has missed a write, of any key, and does not have it yet.</summary>
-    public bool IsAnyBehind() => IsAnyLink(static (link, _) => !link.Missed.IsSettled);
+    public bool IsAnyBehind() => IsAnyLink(static (link, _) => !link.Hints.IsCaughtUp);
 
     public override string ToString() => string.Join("; ", _slots.Select(slot =>
         $"slot {slot}: " + string.Join(", ", _views.OfType<ClusterView>().Select(view =>
-            $"{view.Self.Name} {view.States[slot]}{(view.IsOwner(slot) ? " (owner)" : "")}"))))
+            $"{view.Self.Name} {view.States[slot]}{(view.IsAssignedOwner(slot) ? " (owner)" : "")}"))))
         + (IsAnyBehind() ? "; a replica is behind" : "");
 
     private bool IsSettled() => !IsAnyBehind() && _isInPlace;
@@ -166,11 +166,11 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
 
     private void Judge(ClusterView[] views)
     {
-        foreach (ClusterView view in views) Tables.TryAdd(view.Ring, view.Slots);
-        _isAnyShared = _slots.Any(slot => views.Count(view => view.IsMine(slot)) > 1);
+        foreach (ClusterView view in views) Tables.TryAdd(view.RingChecksum, view.Slots);
+        _isAnyShared = _slots.Any(slot => views.Count(view => view.IsServing(slot)) > 1);
         if (!_isInPlace) _movedAt = time.GetTimestamp();
-        _isInPlace = _slots.All(slot => views.All(view => view.IsMine(slot) == view.IsOwner(slot)))
+        _isInPlace = _slots.All(slot => views.All(view => view.IsServing(slot) == view.IsAssignedOwner(slot)))
             && (!world.Scenario.Gossips || views.All(view => view.Members.Length == views.Length
-                && views.All(other => other == view || view.Find(other.Self.Name) is not null)));
+                && views.All(other => other == view || view.FindLink(other.Self.Name) is not null)));
     }
 }

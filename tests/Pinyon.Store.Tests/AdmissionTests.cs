@@ -44,7 +44,7 @@ public sealed class AdmissionTests
                 Write(store, $"new{random.Next(20)}", AnyLength(budget / shards, random), random, now++, where);
             }
 
-            store.Check().ShouldBeEmpty($"seed {seed}, phase {phase}");
+            store.CheckConsistency().ShouldBeEmpty($"seed {seed}, phase {phase}");
         }
 
         pins.ForEach(pin => pin.Dispose());
@@ -88,7 +88,7 @@ public sealed class AdmissionTests
         store.Get("large").ShouldNotBeNull().Length.ShouldBe(3 << 20);
         store.Put("small", "value").Status.ShouldBe(WriteStatus.Stored);
         store.Get("small").ShouldBe("value");
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -169,8 +169,8 @@ public sealed class AdmissionTests
 
     private static WriteStatus WriteDraft(EntryStore store, string key, string value, long now)
     {
-        DraftStatus begun = store.Draft(new EntryKey(key.Bytes()), value.Length, now, out EntryDraft? draft);
-        if (begun != DraftStatus.Begun) return WriteStatus.TooLarge;
+        BeginWriteStatus begun = store.BeginWrite(new EntryKey(key.Bytes()), value.Length, now, out UncommittedEntry? draft);
+        if (begun != BeginWriteStatus.Started) return WriteStatus.TooLarge;
         using (draft)
         {
             draft!.Append(value.Bytes());

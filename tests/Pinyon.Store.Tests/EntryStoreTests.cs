@@ -36,7 +36,7 @@ public sealed class EntryStoreTests
     {
         // Addresses only: the memory of 40 GiB is never touched.
         var options = new StoreOptions { BudgetBytes = 40L << 30, Eviction = EvictionPolicyKind.Lru };
-        ShardPlan.CountFor(options, cores: 1).ShouldBe(4);
+        ShardPlanner.GetShardCount(options, cores: 1).ShouldBe(4);
         using var store = new EntryStore(options, shardCount: 4);
 
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", $"value{i}");
@@ -68,7 +68,7 @@ public sealed class EntryStoreTests
     public void Read_Hit_AllocatesNothing()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
-        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 1_000_000, Idle: 1000));
+        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 1_000_000, TimeToIdle: 1000));
         Span<byte> buffer = stackalloc byte[16];
         int hits = Read(store, buffer, 10_000);
 
@@ -89,7 +89,7 @@ public sealed class EntryStoreTests
         for (int i = 0; i < 5000; i++) store.Put($"key{i}", new string('v', i % 300));
 
         store.Statistics.Entries.ShouldBe(800);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]

@@ -29,7 +29,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
         long after = store.Statistics.Entries;
         output.WriteLine($"{before} entries before, {after} after");
         after.ShouldBeGreaterThanOrEqualTo(before * 9 / 10);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
         }
 
         store.ScanAll(1000).Keys.Count(key => key.StartsWith("large", StringComparison.Ordinal)).ShouldBe(10);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     // As many as the store holds before it evicts, and a few more.

@@ -45,12 +45,12 @@ public sealed class InvariantTests
                     if (store.Write(key, value, in times, now).Status == WriteStatus.Stored) last[number] = step;
                     break;
                 case 6: store.Remove(key, in times, now); break;
-                case 7: store.Expire(key, in times, now); break;
-                case 8: store.Tick(now, random.Next(50)); break;
+                case 7: store.SetExpiration(key, in times, now); break;
+                case 8: store.RemoveExpired(now, random.Next(50)); break;
                 default: ShouldBeWhole(store, key, number, now, where); break;
             }
 
-            store.Check().ShouldBeEmpty(where);
+            store.CheckConsistency().ShouldBeEmpty(where);
             store.Statistics.Bytes.ShouldBeLessThanOrEqualTo(Budget, where);
         }
 

@@ -15,13 +15,13 @@ public sealed class KeyHashTests
             for (int bit = 0; bit < length * 8; bit++)
             {
                 key[bit / 8] ^= (byte)(1 << (bit % 8));
-                seen.Add(KeyHash.Of(key));
-                KeyHash.Of(key.ToArray()).ShouldBe(KeyHash.Of(key));
+                seen.Add(KeyHash.Compute(key));
+                KeyHash.Compute(key.ToArray()).ShouldBe(KeyHash.Compute(key));
                 key[bit / 8] = 0;
                 keys++;
             }
 
-            seen.Add(KeyHash.Of(key));
+            seen.Add(KeyHash.Compute(key));
             keys++;
         }
 
@@ -34,7 +34,7 @@ public sealed class KeyHashTests
         const int Keys = 1 << 16;
         const int Buckets = 1 << 8;
         int[] counts = new int[Buckets];
-        for (int i = 0; i < Keys; i++) counts[KeyHash.Of(Encoding.UTF8.GetBytes($"user:{i}")) >> 56]++;
+        for (int i = 0; i < Keys; i++) counts[KeyHash.Compute(Encoding.UTF8.GetBytes($"user:{i}")) >> 56]++;
 
         // Expected 256 each with a deviation of 16; eight of them leave chance no room.
         counts.ShouldAllBe(count => count > 256 - 128 && count < 256 + 128);

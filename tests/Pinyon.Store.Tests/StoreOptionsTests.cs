@@ -33,11 +33,11 @@ public sealed class StoreOptionsTests
     [InlineData(0)]
     [InlineData((1 << 20) / 32 + 1)]
     public void Validate_FloorsThatCannotBe_AreNamed(int floors) =>
-        new StoreOptions { BudgetBytes = 1 << 20, Floors = floors, FloorOf = _ => 0 }.Validate()
-            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.Floors));
+        new StoreOptions { BudgetBytes = 1 << 20, WatermarkCount = floors, WatermarkSelector = _ => 0 }.Validate()
+            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.WatermarkCount));
 
     [Fact]
     public void Validate_FloorsWithoutFloorOf_AreNamed() =>
-        new StoreOptions { BudgetBytes = 1 << 20, Floors = 2 }.Validate()
-            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.FloorOf));
+        new StoreOptions { BudgetBytes = 1 << 20, WatermarkCount = 2 }.Validate()
+            .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.WatermarkSelector));
 }

@@ -34,7 +34,7 @@ public sealed class StressTests
         Array.ForEach(threads, thread => thread.Join());
 
         faults.SelectMany(list => list).ShouldBeEmpty();
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
         store.Statistics.HeldBytes.ShouldBe(0);
         StoreStatistics s = store.Statistics;
         s.Entries.ShouldBe(s.Writes - s.Replaced - s.Removed - s.Expired - s.Evicted);
@@ -53,7 +53,7 @@ public sealed class StressTests
             keyBytes.Fill((byte)number);
             var key = new EntryKey(keyBytes);
             long expiresAt = number % 4 == 0 ? now + 50 : 0;
-            var options = new WriteOptions((ulong)step, ExpiresAt: expiresAt, Idle: number % 3 == 0 ? 40 : 0);
+            var options = new WriteOptions((ulong)step, ExpiresAt: expiresAt, TimeToIdle: number % 3 == 0 ? 40 : 0);
             switch (random.Next(20))
             {
                 case < 6:
@@ -62,8 +62,8 @@ public sealed class StressTests
                     store.Write(key, buffer.AsSpan(0, length), in options, now);
                     break;
                 case 6: store.Remove(key, in options, now); break;
-                case 7: store.Expire(key, in options, now); break;
-                case 8: store.Tick(now, 20); break;
+                case 7: store.SetExpiration(key, in options, now); break;
+                case 8: store.RemoveExpired(now, 20); break;
                 case 9: store.ScanAll(100, now); break;
                 case 10: Draft(store, key, buffer, number, random, in options, now); break;
                 case 11 or 12: Pin(store, key, buffer, number, random, now, faults); break;
@@ -82,8 +82,8 @@ public sealed class StressTests
         EntryStore store, EntryKey key, byte[] buffer, int number, Random random, in WriteOptions options, long now)
     {
         Span<byte> value = buffer.AsSpan(0, HeadLength + random.Next(MaxLength - HeadLength));
-        if (store.Draft(key, value.Length, now, out EntryDraft? draft) != DraftStatus.Begun) return;
-        using EntryDraft ended = draft!;
+        if (store.BeginWrite(key, value.Length, now, out UncommittedEntry? draft) != BeginWriteStatus.Started) return;
+        using UncommittedEntry ended = draft!;
         Sign(value, number, random);
         draft!.Append(value[..HeadLength]);
         Thread.Yield();
@@ -102,7 +102,7 @@ public sealed class StressTests
         for (int round = 0; round < 3; round++)
         {
             int length = 0;
-            foreach (ReadOnlyMemory<byte> piece in pin.Pieces)
+            foreach (ReadOnlyMemory<byte> piece in pin.Segments)
             {
                 piece.Span.CopyTo(buffer.AsSpan(length));
                 length += piece.Length;

@@ -44,13 +44,13 @@ public sealed class ClearTests : IAsyncDisposable
             Groups = [new GroupOptions { Name = "first" }, new GroupOptions { Name = "second" }],
         };
         PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a")]);
-        await node.Group("first").SetAsync("pine", Nut, Cancellation);
-        await node.Group("second").SetAsync("pine", Nut, Cancellation);
+        await node.GetGroup("first").SetAsync("pine", Nut, Cancellation);
+        await node.GetGroup("second").SetAsync("pine", Nut, Cancellation);
 
-        await node.Group("first").ClearAsync(Cancellation);
+        await node.GetGroup("first").ClearAsync(Cancellation);
 
-        (await node.Group("first").TryGetAsync("pine", Cancellation)).ShouldBeNull();
-        (await node.Group("second").TryGetAsync("pine", Cancellation)).ShouldNotBeNull();
+        (await node.GetGroup("first").GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
+        (await node.GetGroup("second").GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull();
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class ClearTests : IAsyncDisposable
         }
 
         ScriptedLoader.TextOf(found[1].Entry).ShouldBe("nut");
-        (await On('b').TryGetAsync("untagged", Cancellation)).ShouldNotBeNull();
+        (await On('b').GetIfPresentAsync("untagged", Cancellation)).ShouldNotBeNull();
         _cluster.Time.Advance(TimeSpan.FromSeconds(1));
         "abc".Sum(node => On(node).Statistics.Store.Entries).ShouldBe(41);
     }
@@ -79,7 +79,7 @@ public sealed class ClearTests : IAsyncDisposable
     public async Task ClearedEntry_IsNoneForConditionsAndRemovals()
     {
         await On('a').SetAsync("pine", Nut, Cancellation);
-        ulong version = (await On('a').TryGetAsync("pine", Cancellation))!.Value.Version;
+        ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
         await On('b').ClearAsync(Cancellation);
 
         (await On('a').RemoveAsync("pine", version, Cancellation)).ShouldBeFalse();
@@ -92,13 +92,13 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(InProcessLink.Refused, CacheFailure.OwnerUnreachable)]
-    [InlineData(InProcessLink.Silent, CacheFailure.OwnerUnreachable)]
+    [InlineData(InProcessLinkState.Refused, CacheFailure.OwnerUnreachable)]
+    [InlineData(InProcessLinkState.Silent, CacheFailure.OwnerUnreachable)]
     internal async Task Clear_WithAMemberThatCannotBeTold_NamesItAndClearsTheOthers(
-        InProcessLink link, CacheFailure failure)
+        InProcessLinkState link, CacheFailure failure)
     {
         await SetAsync(30, _ => []);
-        _cluster.Transport.Set(TestCluster.MemberNamed("c"), link);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("c"), link);
 
         Task cleared = On('a').ClearAsync(Cancellation).AsTask();
         _cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
@@ -106,7 +106,7 @@ public sealed class ClearTests : IAsyncDisposable
         CacheException error = await Should.ThrowAsync<CacheException>(cleared);
         error.Failure.ShouldBe(failure);
         error.Message.ShouldStartWith("The operation failed on c; it succeeded on all other members.");
-        _cluster.Transport.Set(TestCluster.MemberNamed("c"), InProcessLink.Up);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("c"), InProcessLinkState.Up);
         (await On('b').GetManyAsync(Keys(30), Cancellation)).ShouldAllBe(result => result.Entry == null);
     }
 
@@ -122,7 +122,7 @@ public sealed class ClearTests : IAsyncDisposable
 
         await On('e').ClearAsync(Cancellation);
 
-        (await On('d').TryGetAsync(key, Cancellation)).ShouldBeNull();
+        (await On('d').GetIfPresentAsync(key, Cancellation)).ShouldBeNull();
     }
 
     [Theory]
@@ -148,7 +148,7 @@ public sealed class ClearTests : IAsyncDisposable
             async () => await On('a').SetAsync("fir", Nut with { Tags = [$"user:{(char)half}"] }, Cancellation));
 
         fault.Message.ShouldContain($"U+{half:X4}, at position 5");
-        (await On('b').TryGetAsync("pine", Cancellation)).ShouldNotBeNull();
+        (await On('b').GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -165,5 +165,5 @@ public sealed class ClearTests : IAsyncDisposable
         (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
     }
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

@@ -21,7 +21,7 @@ public sealed class ExplainTests : IAsyncDisposable
     public async Task Explain_OfAnEntry_TellsTheSameThroughEveryNode()
     {
         await On('a').SetAsync("pine", new CacheValue("nut"u8.ToArray(), 0, TimeSpan.FromSeconds(60)), Cancellation);
-        ulong version = (await On('a').TryGetAsync("pine", Cancellation))!.Value.Version;
+        ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
         _cluster.Time.Advance(TimeSpan.FromSeconds(20));
 
         foreach (char node in "abc")
@@ -29,8 +29,8 @@ public sealed class ExplainTests : IAsyncDisposable
             KeyExplanation told = await On(node).ExplainAsync("pine", Cancellation);
 
             told.Slot.ShouldBe(Pinyon.Routing.KeySlot.Of("pine"u8));
-            told.Owner.ShouldBe(_cluster["a"].OwnerOf("pine"));
-            told.NextOwners.Append(told.Owner).Select(member => member.Name)
+            told.Owner.ShouldBe(_cluster["a"].GetOwner("pine"));
+            told.FallbackNodes.Append(told.Owner).Select(member => member.Name)
                 .ShouldBe(["a", "b", "c"], ignoreOrder: true);
             (told.IsFound, told.Version).ShouldBe((true, version));
             told.Age.ShouldBe(TimeSpan.FromSeconds(20));
@@ -87,5 +87,5 @@ public sealed class ExplainTests : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

@@ -17,7 +17,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
         await On('a').SetAsync("count", Number(0), Cancellation);
         await Task.WhenAll("abcabcabc".Select(node => Task.Run(() => AddAsync(On(node), times: 100), Cancellation)));
 
-        CacheEntry last = (await On('b').TryGetAsync("count", Cancellation)).ShouldNotBeNull();
+        CacheEntry last = (await On('b').GetIfPresentAsync("count", Cancellation)).ShouldNotBeNull();
         BitConverter.ToInt32(last.Value.Span).ShouldBe(900);
     }
 
@@ -25,7 +25,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     public async Task TrySet_ThatFails_TellsTheVersionInTheWay()
     {
         await On('a').SetAsync("pine", Number(1), Cancellation);
-        ulong version = (await On('b').TryGetAsync("pine", Cancellation))!.Value.Version;
+        ulong version = (await On('b').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
 
         SetResult result = await On('c').TrySetAsync("pine", Number(2), WriteCondition.IfAbsent, Cancellation);
 
@@ -39,7 +39,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
         await On('b').SetAsync("pine", Number(2), Cancellation);
 
         (await On('c').RemoveAsync("pine", first.Version, Cancellation)).ShouldBeFalse();
-        ulong second = (await On('c').TryGetAsync("pine", Cancellation)).ShouldNotBeNull().Version;
+        ulong second = (await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull().Version;
         (await On('c').RemoveAsync("pine", second, Cancellation)).ShouldBeTrue();
     }
 
@@ -47,20 +47,20 @@ public sealed class GroupConditionTests : IAsyncDisposable
     public async Task TrySet_WithoutAnAnswer_IsUnknownAndNotRepeated()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
-        _cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Silent);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
         Task<SetResult> asked = On('a').TrySetAsync(key, Number(1), WriteCondition.IfAbsent, Cancellation).AsTask();
 
         _cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
 
         (await Should.ThrowAsync<CacheException>(asked)).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Set).ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Set).ShouldBe(1);
     }
 
     [Fact]
     public async Task TrySet_ThatWasNeverSent_IsUnreachable()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
-        _cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Refused);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
 
         CacheException error = await Should.ThrowAsync<CacheException>(
             async () => await On('a').TrySetAsync(key, Number(1), WriteCondition.IfAbsent, Cancellation));
@@ -72,11 +72,11 @@ public sealed class GroupConditionTests : IAsyncDisposable
 
     private static CacheValue Number(int number) => new(BitConverter.GetBytes(number));
 
-    private static async Task AddAsync(Group group, int times)
+    private static async Task AddAsync(CacheGroup group, int times)
     {
         while (times > 0)
         {
-            CacheEntry entry = (await group.TryGetAsync("count", Cancellation)).ShouldNotBeNull();
+            CacheEntry entry = (await group.GetIfPresentAsync("count", Cancellation)).ShouldNotBeNull();
             SetResult result = await group.TrySetAsync(
                 "count",
                 Number(BitConverter.ToInt32(entry.Value.Span) + 1),
@@ -86,5 +86,5 @@ public sealed class GroupConditionTests : IAsyncDisposable
         }
     }
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

@@ -139,9 +139,9 @@ public sealed class GroupOptionsTests
         cluster.Start("b", members, TimeProvider.System);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
 
-        await node.Group("default").SetAsync(key, new CacheValue("nut"u8.ToArray()), Cancellation);
+        await node.GetGroup("default").SetAsync(key, new CacheValue("nut"u8.ToArray()), Cancellation);
 
-        (await node.Group("default").TryGetAsync(key, Cancellation)).ShouldNotBeNull();
+        (await node.GetGroup("default").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
     }
 
     [Fact]
@@ -184,12 +184,12 @@ public sealed class GroupOptionsTests
         {
             for (int i = 0; i < 30_000; i++)
             {
-                await node.Group(name).SetAsync($"key-{i}", new CacheValue(new byte[1000]), Cancellation);
+                await node.GetGroup(name).SetAsync($"key-{i}", new CacheValue(new byte[1000]), Cancellation);
             }
         }
 
-        node.Group("small").Statistics.Store.Bytes.ShouldBeInRange(3 << 20, 4 << 20);
-        node.Group("large").Statistics.Store.Bytes.ShouldBeInRange(10 << 20, 12 << 20);
+        node.GetGroup("small").Statistics.Store.Bytes.ShouldBeInRange(3 << 20, 4 << 20);
+        node.GetGroup("large").Statistics.Store.Bytes.ShouldBeInRange(10 << 20, 12 << 20);
     }
 
     [Fact]
@@ -200,7 +200,7 @@ public sealed class GroupOptionsTests
 
         group.Loader = (_, _, _) => new(LoadResult.Found("nut"u8.ToArray()));
 
-        (await node.Group("g").GetAsync("pine", Cancellation)).ShouldBeNull();
+        (await node.GetGroup("g").GetAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     private static void ShouldRefuse(string name) =>

@@ -20,7 +20,7 @@ public sealed class GroupTests : IAsyncDisposable
 
         for (int i = 0; i < 300; i++)
         {
-            CacheEntry? entry = await On("abc"[(i + i / 3) % 3]).TryGetAsync($"key-{i}", Cancellation);
+            CacheEntry? entry = await On("abc"[(i + i / 3) % 3]).GetIfPresentAsync($"key-{i}", Cancellation);
             TextOf(entry.ShouldNotBeNull()).ShouldBe($"value {i}");
         }
     }
@@ -29,11 +29,11 @@ public sealed class GroupTests : IAsyncDisposable
     public async Task Set_OfAKey_KeepsItOnItsOwnerOnly()
     {
         await On('a').SetAsync("pine", Text("nut"), Cancellation);
-        string owner = _cluster["a"].OwnerOf("pine").Name;
+        string owner = _cluster["a"].GetOwner("pine").Name;
 
         foreach (string name in (string[])["a", "b", "c"])
         {
-            _cluster[name].Group("default").Statistics.Store.Entries.ShouldBe(name == owner ? 1 : 0);
+            _cluster[name].GetGroup("default").Statistics.Store.Entries.ShouldBe(name == owner ? 1 : 0);
         }
     }
 
@@ -44,7 +44,7 @@ public sealed class GroupTests : IAsyncDisposable
 
         (await On('b').RemoveAsync("pine", Cancellation)).ShouldBeTrue();
         (await On('c').RemoveAsync("pine", Cancellation)).ShouldBeFalse();
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class GroupTests : IAsyncDisposable
         _cluster.Time.Advance(TimeSpan.FromSeconds(4));
         foreach (CacheKey key in OneKeyOfEach())
         {
-            CacheEntry entry = (await On('a').TryGetAsync(key, Cancellation)).ShouldNotBeNull();
+            CacheEntry entry = (await On('a').GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
             entry.Flags.ShouldBe(7u);
             entry.TimeToLive.ShouldBe(TimeSpan.FromSeconds(6));
         }
@@ -66,7 +66,7 @@ public sealed class GroupTests : IAsyncDisposable
         _cluster.Time.Advance(TimeSpan.FromSeconds(6));
         foreach (CacheKey key in OneKeyOfEach())
         {
-            (await On('a').TryGetAsync(key, Cancellation)).ShouldBeNull();
+            (await On('a').GetIfPresentAsync(key, Cancellation)).ShouldBeNull();
         }
 
         // Their memory came back without a request for it.
@@ -87,8 +87,8 @@ public sealed class GroupTests : IAsyncDisposable
         foreach (string other in (string[])["b", "c"])
         {
             Member member = TestCluster.MemberNamed(other);
-            _cluster.Transport.Calls(member, PeerOperation.Set).ShouldBe(1);
-            _cluster.Transport.Calls(member, PeerOperation.Load).ShouldBe(1);
+            _cluster.Transport.GetRequestCount(member, PeerOperation.Set).ShouldBe(1);
+            _cluster.Transport.GetRequestCount(member, PeerOperation.Load).ShouldBe(1);
         }
 
         IEnumerable<string> wanted = Enumerable.Range(0, 1000).Select(i => $"{i}");
@@ -103,7 +103,7 @@ public sealed class GroupTests : IAsyncDisposable
         {
             await On('a').SetManyAsync([new(key, Text("first")), new(key, Text("second"))], Cancellation);
 
-            TextOf((await On('b').TryGetAsync(key, Cancellation)).ShouldNotBeNull()).ShouldBe("second");
+            TextOf((await On('b').GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull()).ShouldBe("second");
         }
     }
 
@@ -112,13 +112,13 @@ public sealed class GroupTests : IAsyncDisposable
     {
         KeyValuePair<CacheKey, CacheValue>[] values = [.. Enumerable.Range(0, 60_000)
             .Select(i => KeyValuePair.Create(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
-        string owner = _cluster["a"].OwnerOf("{t}").Name;
-        Group other = On("abc".First(name => name.ToString() != owner));
+        string owner = _cluster["a"].GetOwner("{t}").Name;
+        CacheGroup other = On("abc".First(name => name.ToString() != owner));
 
         (await other.SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
 
-        _cluster.Transport.Calls(TestCluster.MemberNamed(owner), PeerOperation.Set).ShouldBe(2);
-        TextOf((await other.TryGetAsync("{t}100", Cancellation)).ShouldNotBeNull()).ShouldBe("55100");
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(owner), PeerOperation.Set).ShouldBe(2);
+        TextOf((await other.GetIfPresentAsync("{t}100", Cancellation)).ShouldNotBeNull()).ShouldBe("55100");
     }
 
     [Fact]
@@ -134,7 +134,7 @@ public sealed class GroupTests : IAsyncDisposable
 
         found.Select(result => result.Key).ShouldBe(keys);
         found.ShouldAllBe(result => result.Entry!.Value.Value.Length == 1 << 20);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Load).ShouldBe(3);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Load).ShouldBe(3);
     }
 
     [Fact]
@@ -148,7 +148,7 @@ public sealed class GroupTests : IAsyncDisposable
             await On('a').SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, Text("x")))], Cancellation);
 
         results.Select(result => result.Key).ShouldBe(keys);
-        results.Select(result => result.IsStored).ShouldBe(keys.Select(key => _cluster["a"].OwnerOf(key).Name != "c"));
+        results.Select(result => result.IsStored).ShouldBe(keys.Select(key => _cluster["a"].GetOwner(key).Name != "c"));
     }
 
     [Fact]
@@ -164,11 +164,11 @@ public sealed class GroupTests : IAsyncDisposable
 
         results.Select(result => result.Key).ShouldBe(keys);
         BatchSetResult only = results.Where(result => !result.IsStored).ShouldHaveSingleItem();
-        _cluster["a"].OwnerOf(only.Key).Name.ShouldBe("c");
-        only.Error!.Failure.ShouldBe(CacheFailure.BrokenAnswer);
+        _cluster["a"].GetOwner(only.Key).Name.ShouldBe("c");
+        only.Error!.Failure.ShouldBe(CacheFailure.InvalidReply);
         only.Error.Message.ShouldContain("c (c.test:7946)");
         found.Count(result => result.Entry is not null).ShouldBe(2);
-        found.Count(result => result.Error?.Failure is CacheFailure.BrokenAnswer).ShouldBe(1);
+        found.Count(result => result.Error?.Failure is CacheFailure.InvalidReply).ShouldBe(1);
         _cluster["a"].Statistics.PeerErrors.ShouldBe(2);
     }
 
@@ -178,7 +178,7 @@ public sealed class GroupTests : IAsyncDisposable
         var never = new TaskCompletionSource();
         _cluster.Transport.BeforeDelivery = (_, _) => new ValueTask(never.Task);
         int timers = _cluster.Time.PendingTimers;
-        Task<CacheEntry?> asked = On('a').TryGetAsync(KeyOf("b"), Cancellation).AsTask();
+        Task<CacheEntry?> asked = On('a').GetIfPresentAsync(KeyOf("b"), Cancellation).AsTask();
         await _cluster.Time.WhenTimersAsync(timers + 1).WaitAsync(Cancellation);
 
         _cluster.Time.Advance(TimeSpan.FromSeconds(2.9));
@@ -191,9 +191,9 @@ public sealed class GroupTests : IAsyncDisposable
     [Fact]
     public async Task Get_GivenUpByTheCaller_EndsAtOnce()
     {
-        _cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Silent);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
         using var leaving = new CancellationTokenSource();
-        Task<CacheEntry?> asked = On('a').TryGetAsync(KeyOf("b"), leaving.Token).AsTask();
+        Task<CacheEntry?> asked = On('a').GetIfPresentAsync(KeyOf("b"), leaving.Token).AsTask();
 
         await leaving.CancelAsync();
 
@@ -222,7 +222,7 @@ public sealed class GroupTests : IAsyncDisposable
     [Fact]
     public async Task Key_WithoutBytesOrWithTooMany_IsTheCallersFault()
     {
-        await Should.ThrowAsync<ArgumentException>(async () => await On('a').TryGetAsync(default, Cancellation));
+        await Should.ThrowAsync<ArgumentException>(async () => await On('a').GetIfPresentAsync(default, Cancellation));
         Should.Throw<ArgumentException>(() => new CacheKey(""));
         Should.Throw<ArgumentException>(() => new CacheKey(new string('k', 65_536)));
         new CacheKey(new string('k', 65_535)).Bytes.Length.ShouldBe(CacheKey.MaxLength);
@@ -234,7 +234,7 @@ public sealed class GroupTests : IAsyncDisposable
 
     private static string TextOf(CacheEntry entry) => System.Text.Encoding.UTF8.GetString(entry.Value.Span);
 
-    private Group On(char node) => _cluster[node.ToString()].Group("default");
+    private CacheGroup On(char node) => _cluster[node.ToString()].GetGroup("default");
 
     private CacheKey KeyOf(string owner) => TestCluster.KeysOf(_cluster["a"], owner).First();
 

@@ -55,13 +55,13 @@ public sealed class PinyonNodeTests
         var transport = new CountedTransport();
         PinyonNode node = Start(transport, new BrokenTimers(failsAtOnce: false));
         CacheKey own = TestCluster.KeysOf(node, "a").First();
-        await node.Group("default").GetAsync(own, TestContext.Current.CancellationToken);
+        await node.GetGroup("default").GetAsync(own, TestContext.Current.CancellationToken);
 
         await Should.ThrowAsync<AggregateException>(node.DisposeAsync().AsTask());
 
         transport.Open.ShouldBe(0);
         await Should.ThrowAsync<ObjectDisposedException>(
-            async () => await node.Group("default").GetAsync(own, TestContext.Current.CancellationToken));
+            async () => await node.GetGroup("default").GetAsync(own, TestContext.Current.CancellationToken));
         await node.DisposeAsync();
     }
 
@@ -76,7 +76,7 @@ public sealed class PinyonNodeTests
         Task second = node.DisposeAsync().AsTask();
 
         second.IsCompleted.ShouldBeFalse();
-        await node.Group("default").GetAsync(TestCluster.KeysOf(node, "a").First(), CancellationToken.None);
+        await node.GetGroup("default").GetAsync(TestCluster.KeysOf(node, "a").First(), CancellationToken.None);
         tick.SetResult();
         await Task.WhenAll(first, second);
         transport.Open.ShouldBe(0);
@@ -91,7 +91,7 @@ public sealed class PinyonNodeTests
         TimeProvider = time,
     });
 
-    private sealed class NoSnapshots : IMembership
+    private sealed class NoSnapshots : IMembershipProvider
     {
         public MembershipSnapshot Current => null!;
 
@@ -113,7 +113,7 @@ public sealed class PinyonNodeTests
 
         private sealed class Way(CountedTransport transport) : IPeer
         {
-            public ValueTask<PeerReply> AskAsync(
+            public ValueTask<PeerReply> SendAsync(
                 PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
                 throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 

@@ -56,7 +56,7 @@ public sealed class UpkeepTests : IAsyncDisposable
         ended.Set();
         await last;
 
-        void Tick() => _node.OwnerFor(PinyonNodeOptions.DefaultGroup).Tick(maxWork: 1);
+        void Tick() => _node.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Tick(maxWork: 1);
     }
 
     /// <summary>Lets some ticks fail, and the next one succeed.</summary>

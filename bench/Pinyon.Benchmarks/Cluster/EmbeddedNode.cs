@@ -20,7 +20,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// <param name="number">Its number among the members.</param>
     /// <param name="ports">The loopback ports of all members.</param>
     /// <param name="loader">The loader of the group <see cref="Loaded"/>.</param>
-    public EmbeddedNode(int number, IReadOnlyList<int> ports, Loader loader)
+    public EmbeddedNode(int number, IReadOnlyList<int> ports, CacheLoader loader)
     {
         Member[] members = [.. ports.Select((port, i) => new Member($"node{i}", $"127.0.0.1:{port}"))];
         _node = new PinyonNode(new PinyonNodeOptions
@@ -51,7 +51,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     public Task StartAsync() => _server.StartAsync();
 
-    public Group Group(string name) => _node.Group(name);
+    public CacheGroup Group(string name) => _node.GetGroup(name);
 
     public async ValueTask DisposeAsync()
     {

@@ -3,7 +3,7 @@ namespace Pinyon.Benchmarks.Cluster;
 /// <summary>Callers in a node's own process that read and write a few hot keys of any owner.</summary>
 /// <param name="group">The node's group.</param>
 /// <param name="seed">Differs in each process.</param>
-internal sealed class HotKeyLoad(Group group, int seed)
+internal sealed class HotKeyLoad(CacheGroup group, int seed)
 {
     public const int Keys = 200;
     public const double Skew = 0.99;
@@ -18,7 +18,7 @@ internal sealed class HotKeyLoad(Group group, int seed)
 
     private readonly int[] _drawn = KeySet.Zipf(Keys, Draws, Skew, seed: 1);
 
-    public static async Task FillAsync(Group group)
+    public static async Task FillAsync(CacheGroup group)
     {
         foreach (CacheKey key in AllKeys) await group.SetAsync(key, new CacheValue(new byte[ValueLength]));
     }
@@ -32,17 +32,17 @@ internal sealed class HotKeyLoad(Group group, int seed)
             Enumerable.Range(0, callers).Select(caller => Task.Run(() => CallAsync(caller, reads, begin, end))));
         await Task.Delay(Time.GetElapsedTime(Time.GetTimestamp(), begin), Time);
 
-        CopyStatistics copiesBefore = group.Statistics.Copies;
+        NearCacheStatistics copiesBefore = group.Statistics.NearCache;
         TimeSpan cpuBefore = Environment.CpuUsage.TotalTime;
         (long Reads, long Writes)[] counts = await work;
         TimeSpan cpu = Environment.CpuUsage.TotalTime - cpuBefore;
-        CopyStatistics copies = group.Statistics.Copies;
+        NearCacheStatistics copies = group.Statistics.NearCache;
         return new HotKeyFigures
         {
             Reads = counts.Sum(count => count.Reads),
             Writes = counts.Sum(count => count.Writes),
             CopyHits = copies.Hits - copiesBefore.Hits,
-            Revoked = copies.Revoked - copiesBefore.Revoked,
+            Revoked = copies.Invalidations - copiesBefore.Invalidations,
             CpuSeconds = cpu.TotalSeconds,
             Seconds = Time.GetElapsedTime(begin).TotalSeconds,
         };
@@ -67,7 +67,7 @@ internal sealed class HotKeyLoad(Group group, int seed)
             {
                 await group.SetAsync(key, new CacheValue(new byte[ValueLength]));
             }
-            else if (await group.TryGetAsync(key) is null)
+            else if (await group.GetIfPresentAsync(key) is null)
             {
                 throw new InvalidOperationException("A key that was written is not there.");
             }

@@ -36,7 +36,7 @@ internal static class NodeCommands
         }
     }
 
-    private static async Task<string> FillAsync(Group group)
+    private static async Task<string> FillAsync(CacheGroup group)
     {
         await HotKeyLoad.FillAsync(group);
         return "filled";

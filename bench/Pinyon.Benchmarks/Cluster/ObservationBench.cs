@@ -15,14 +15,14 @@ internal sealed class ObservationBench : IAsyncDisposable
     private const int Keys = 1_000;
 
     private readonly EmbeddedNode[] _nodes;
-    private readonly Group _group;
+    private readonly CacheGroup _group;
     private CacheKey[] _own = [];
     private CacheKey[] _others = [];
 
     private ObservationBench()
     {
         int[] ports = EmbeddedNode.FreePorts(2);
-        Loader none = (_, _, _) => new(LoadResult.NotFound);
+        CacheLoader none = (_, _, _) => new(LoadResult.NotFound);
         _nodes = [new EmbeddedNode(0, ports, none), new EmbeddedNode(1, ports, none)];
         _group = _nodes[0].Group(EmbeddedNode.Plain);
     }

@@ -28,7 +28,7 @@ internal static class SecondLevelBench
         var node = host.Services.GetRequiredService<PinyonNode>();
         var ours = host.Services.GetRequiredService<IDistributedCache>();
         string[] keys = [.. Enumerable.Range(0, 10 * Keys).Select(i => $"key-{i}")
-            .Where(key => node.OwnerOf(key).Name != node.Self.Name).Take(Keys)];
+            .Where(key => node.GetOwner(key).Name != node.Self.Name).Take(Keys)];
         foreach (string key in keys)
         {
             await Task.WhenAll(ours.SetAsync(key, new byte[bytes]), redis.SetAsync(key, new byte[bytes]));
@@ -39,7 +39,7 @@ internal static class SecondLevelBench
         Console.WriteLine("|---|---|---|---|---|---|---|");
         Console.WriteLine($"{await CompareAsync(ours, redis, keys, callers: 32, rounds)} 4 |");
         Console.WriteLine($"{await CompareAsync(ours, redis, keys, callers: 1, rounds)} 2 |");
-        GroupStatistics counts = node.Group("distributed").Statistics;
+        GroupStatistics counts = node.GetGroup("distributed").Statistics;
         Console.WriteLine($"\nOther processes answered {counts.PeerLoads:N0} of Pinyon's {counts.Gets:N0} gets.");
     }
 

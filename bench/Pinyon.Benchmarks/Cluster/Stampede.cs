@@ -24,7 +24,7 @@ internal sealed class Stampede
     /// <summary>How often this process loaded the key. Valid when all processes have their answers.</summary>
     public int LoadsOf(string key) => _loads.GetValueOrDefault(new CacheKey(key));
 
-    public static async Task<StampedeFigures> RunAsync(Group group, int callers, string key)
+    public static async Task<StampedeFigures> RunAsync(CacheGroup group, int callers, string key)
     {
         long began = Time.GetTimestamp();
         CacheEntry?[] entries = await Task.WhenAll(

@@ -5,9 +5,9 @@ using Pinyon.Store.Eviction;
 namespace Pinyon.HitRates.Caches;
 
 /// <summary>Native entries of a head and nothing else, for a policy to link: numbered 1 to their count.</summary>
-internal sealed unsafe class FakeEntries : IEntryFacts, IDisposable
+internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
 {
-    private const int Units = EntryLayout.Rest >> EntryLayout.UnitBits;
+    private const int Units = EntryLayout.SectionsOffset >> EntryLayout.UnitBits;
 
     private readonly byte* _origin;
     private readonly int[] _charges;
@@ -15,12 +15,12 @@ internal sealed unsafe class FakeEntries : IEntryFacts, IDisposable
 
     public FakeEntries(int count)
     {
-        _origin = (byte*)NativeMemory.AllocZeroed((nuint)(count + 1) * EntryLayout.Rest);
+        _origin = (byte*)NativeMemory.AllocZeroed((nuint)(count + 1) * EntryLayout.SectionsOffset);
         _charges = new int[count + 1];
         _hashes = new ulong[count + 1];
     }
 
-    public PolicyEntries Entries => new(_origin, this);
+    public PolicyEntryAccessor Entries => new(_origin, this);
 
     /// <summary>The reference of an entry.</summary>
     public static uint Reference(int number) => (uint)number * Units;
@@ -32,7 +32,7 @@ internal sealed unsafe class FakeEntries : IEntryFacts, IDisposable
     public uint Write(int number, ulong hash, int charge)
     {
         uint entry = Reference(number);
-        new Span<byte>(At(entry), EntryLayout.Rest).Fill(0xEE);
+        new Span<byte>(At(entry), EntryLayout.SectionsOffset).Fill(0xEE);
         Entries.SetBits(entry, 0);
         _charges[number] = charge;
         _hashes[number] = hash;
@@ -45,15 +45,15 @@ internal sealed unsafe class FakeEntries : IEntryFacts, IDisposable
     /// <summary>Copies an entry to another number, and spoils the place where it was.</summary>
     public void Copy(int from, int to)
     {
-        Buffer.MemoryCopy(At(Reference(from)), At(Reference(to)), EntryLayout.Rest, EntryLayout.Rest);
+        Buffer.MemoryCopy(At(Reference(from)), At(Reference(to)), EntryLayout.SectionsOffset, EntryLayout.SectionsOffset);
         _charges[to] = _charges[from];
         _hashes[to] = _hashes[from];
-        new Span<byte>(At(Reference(from)), EntryLayout.Rest).Fill(0xEE);
+        new Span<byte>(At(Reference(from)), EntryLayout.SectionsOffset).Fill(0xEE);
     }
 
-    public int Charge(uint entry) => _charges[Number(entry)];
+    public int GetCharge(uint entry) => _charges[Number(entry)];
 
-    public ulong Hash(uint entry) => _hashes[Number(entry)];
+    public ulong ComputeHash(uint entry) => _hashes[Number(entry)];
 
     public void Dispose() => NativeMemory.Free(_origin);
 

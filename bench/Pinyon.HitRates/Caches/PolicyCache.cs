@@ -18,7 +18,7 @@ internal sealed class PolicyCache : ITracedCache
     /// <param name="unique">How many different keys will be asked for.</param>
     /// <param name="seed">Changes the hashes.</param>
     /// <param name="make">Makes the policy over the entries.</param>
-    public PolicyCache(int capacity, int unique, int seed, Func<PolicyEntries, IEvictionPolicy> make)
+    public PolicyCache(int capacity, int unique, int seed, Func<PolicyEntryAccessor, IEvictionPolicy> make)
     {
         _entries = new FakeEntries(capacity + 1);
         _policy = make(_entries.Entries);
@@ -36,16 +36,16 @@ internal sealed class PolicyCache : ITracedCache
         int number = _numbers[key];
         if (number != 0)
         {
-            _policy.Hit(FakeEntries.Reference(number), hash, now);
+            _policy.RecordHit(FakeEntries.Reference(number), hash, now);
             return true;
         }
 
-        _policy.Miss(hash);
+        _policy.RecordMiss(hash);
         number = _free.Pop();
         _numbers[key] = number;
         _keys[number] = key;
         _policy.Add(_entries.Write(number, hash, 1), hash, now);
-        while (_policy.Charged > _policy.Capacity) Free(FakeEntries.Number(_policy.Evict(now)));
+        while (_policy.TotalCharge > _policy.Capacity) Free(FakeEntries.Number(_policy.Evict(now)));
         return false;
     }
 

@@ -28,7 +28,7 @@ internal sealed class StoreCache : ITracedCache
         _trace = trace;
         _seed = (ulong)seed << 32;
         _isCounted = limits.MaxEntries > 0;
-        int count = shards > 0 ? shards : ShardPlan.CountFor(limits, Environment.ProcessorCount);
+        int count = shards > 0 ? shards : ShardPlanner.GetShardCount(limits, Environment.ProcessorCount);
         _store = new EntryStore(limits, count);
     }
 

@@ -18,7 +18,7 @@ internal sealed class NodeTarget : ITarget
     private readonly PeerIdentity? _identity;
     private readonly PeerTransport _transport;
     private readonly PinyonNode _node;
-    private readonly Group _group;
+    private readonly CacheGroup _group;
     private readonly ValueText _values;
     private readonly bool _verifies;
     private readonly CacheKey[] _keys;
@@ -36,12 +36,12 @@ internal sealed class NodeTarget : ITarget
             RequestTimeout = LoadOptions.Timeout,
             MemoryBytes = 16 << 20,
         });
-        _group = _node.Group(PinyonNodeOptions.DefaultGroup);
+        _group = _node.GetGroup(PinyonNodeOptions.DefaultGroup);
         _values = values;
         _verifies = options.Verify;
         _keys = [.. Enumerable.Range(0, int.MaxValue)
             .Select(number => new CacheKey(KeyText.ToBytes(number)))
-            .Where(key => _node.OwnerOf(key).Name != Name)
+            .Where(key => _node.GetOwner(key).Name != Name)
             .Take(options.Keys)];
     }
 
@@ -89,7 +89,7 @@ internal sealed class NodeTarget : ITarget
 
     private async ValueTask<Outcome> ReadAsync(int number, CancellationToken cancellationToken)
     {
-        CacheEntry? entry = await _group.TryGetAsync(_keys[number], cancellationToken);
+        CacheEntry? entry = await _group.GetIfPresentAsync(_keys[number], cancellationToken);
         return Judge(number, entry) ? new Outcome(Misses: entry is null ? 1 : 0) : new Outcome(Outcome.WrongValue);
     }
 

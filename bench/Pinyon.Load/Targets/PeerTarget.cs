@@ -18,7 +18,7 @@ internal sealed class PeerTarget : ITarget
     /// <summary>The group of <c>--demo</c>, whose loader answers at once.</summary>
     private const string LoadedGroup = "scores";
 
-    private static readonly PeerHeader ReadHeader = new(Ring: 0, Clock: 0, Final: true, NotAfter: 0);
+    private static readonly PeerHeader ReadHeader = new(RingChecksum: 0, Clock: 0, IsFinal: true, NotAfter: 0);
     private static readonly PeerHeader WriteHeader = ReadHeader with { NotAfter = ulong.MaxValue };
 
     private readonly PeerTransport _transport = new(new PeeringOptions());
@@ -51,7 +51,7 @@ internal sealed class PeerTarget : ITarget
             MakeItems(request));
         try
         {
-            PeerReply reply = await _peers[request.Server].AskAsync(question, LoadOptions.Timeout, cancellationToken);
+            PeerReply reply = await _peers[request.Server].SendAsync(question, LoadOptions.Timeout, cancellationToken);
             return Judge(request, reply);
         }
         catch (PeerException fault)
@@ -76,7 +76,7 @@ internal sealed class PeerTarget : ITarget
     private PeerRequest MakeLoad()
     {
         byte[] key = BitConverter.GetBytes(Interlocked.Increment(ref _lastKey));
-        PeerHeader header = ReadHeader with { Wait = (long)LoadOptions.Timeout.TotalMilliseconds };
+        PeerHeader header = ReadHeader with { WaitMilliseconds = (long)LoadOptions.Timeout.TotalMilliseconds };
         return new PeerRequest(PeerOperation.Load, LoadedGroup, header, [new PeerItem(new CacheKey(key))]);
     }
 

@@ -26,7 +26,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         .. options.ToNodeOptions(membership: null!, transport: null!).Validate(options.Words),
         .. OfMembers(options),
         .. OfSources(options),
-        .. options.Etcd?.FindFaults(options.ClusterName) ?? [],
+        .. options.Etcd?.Validate(options.ClusterName) ?? [],
         .. OfAddress(options),
         .. OfIdentity(options),
         .. OfPort(options),
@@ -37,13 +37,13 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> OfMembers(PinyonOptions options)
     {
-        string list = options.Words.Node(nameof(options.Members));
+        string list = options.Words.FormatNodeOption(nameof(options.Members));
         Member[] members = [.. options.Members.Where(member => member is not null)];
         if (members.Length < options.Members.Count) yield return $"{list} has a null in it.";
 
         if (members.Length > 0 && options.Membership is null && IsNamed(options) && OwnOf(options) is null)
         {
-            yield return $"{list} has no entry for this node: {options.Words.Node(nameof(options.Name))} is "
+            yield return $"{list} has no entry for this node: {options.Words.FormatNodeOption(nameof(options.Name))} is "
                 + $"'{options.Name}', and the list names "
                 + $"{string.Join(", ", members.Select(member => $"'{member.Name}'"))}.";
         }
@@ -72,7 +72,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             (nameof(options.Etcd), options.UsesEtcd),
             (nameof(options.JoinLocal), options.JoinLocal is true),
         ];
-        string[] given = [.. sources.Where(source => source.IsGiven).Select(source => options.Words.Node(source.Name))];
+        string[] given = [.. sources.Where(source => source.IsGiven).Select(source => options.Words.FormatNodeOption(source.Name))];
         if (given.Length > 1) yield return $"{string.Join(" and ", given)} each say who the members are; give one.";
         if (options.JoinLocal is true && (options.PeerEndpoint is not null || options.AdvertisedEndpoint is not null))
         {
@@ -86,29 +86,29 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         if (!options.FindsMembers) yield break;
         HostPort own = OwnAddress.Of(options);
         if (MemberAddresses.FaultOf(own, options.Contacts) is not { } fault) yield break;
-        string advertise = options.Words.Node(nameof(options.AdvertisedEndpoint));
+        string advertise = options.Words.FormatNodeOption(nameof(options.AdvertisedEndpoint));
         yield return options.AdvertisedEndpoint is not null ? $"{advertise} is {own}, {fault}."
             : options.PeerEndpoint is not null
-                ? $"{options.Words.Node(nameof(options.PeerEndpoint))} is {own}, {fault} with {advertise}."
+                ? $"{options.Words.FormatNodeOption(nameof(options.PeerEndpoint))} is {own}, {fault} with {advertise}."
             : $"{advertise} must say at which HOST:PORT the members reach this node: the machine has several IPv4 "
                 + "addresses, or none.";
     }
 
     private static IEnumerable<string> OfIdentity(PinyonOptions options)
     {
-        OptionWords words = options.Words;
-        string secret = words.Node(nameof(options.PeerSecretFile));
-        string certificate = words.Node(nameof(options.PeerCertificate));
+        OptionFormatter words = options.Words;
+        string secret = words.FormatNodeOption(nameof(options.PeerSecretFile));
+        string certificate = words.FormatNodeOption(nameof(options.PeerCertificate));
         PeerCertificateFiles files = options.PeerCertificate ?? new("-", "-", "-");
         (string Name, string Path)[] parts =
         [
             (nameof(files.Certificate), files.Certificate),
             (nameof(files.Key), files.Key),
-            (nameof(files.Authority), files.Authority),
+            (nameof(files.CaCertificate), files.CaCertificate),
         ];
         ILookup<bool, string> given = parts.ToLookup(
             part => !string.IsNullOrEmpty(part.Path),
-            part => words.Node($"{nameof(options.PeerCertificate)}.{part.Name}"));
+            part => words.FormatNodeOption($"{nameof(options.PeerCertificate)}.{part.Name}"));
 
         if (given[false].Any())
         {
@@ -144,17 +144,17 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             yield break;
         }
 
-        OptionWords words = options.Words;
-        string way = $"give all members {words.Node(nameof(options.PeerSecretFile))}, or allow it with "
-            + $"{words.Node(nameof(options.InsecurePeers))}";
+        OptionFormatter words = options.Words;
+        string way = $"give all members {words.FormatNodeOption(nameof(options.PeerSecretFile))}, or allow it with "
+            + $"{words.FormatNodeOption(nameof(options.InsecurePeers))}";
         if (options.PeerEndpoint is { } endpoint)
         {
             if (IPAddress.IsLoopback(endpoint.Address)) yield break;
-            yield return $"{words.Node(nameof(options.PeerEndpoint))} is {endpoint}, {Open}; {way}.";
+            yield return $"{words.FormatNodeOption(nameof(options.PeerEndpoint))} is {endpoint}, {Open}; {way}.";
         }
         else if (options.HasPeers && OwnOf(options) is { } own && !MemberAddresses.IsLoopback(own.Address))
         {
-            yield return $"{words.Node(nameof(options.Members))} puts this node at {own.Address}, {Open}; {way}.";
+            yield return $"{words.FormatNodeOption(nameof(options.Members))} puts this node at {own.Address}, {Open}; {way}.";
         }
         else if (options.FindsMembers
             && !options.Contacts.Append(OwnAddress.Of(options)).All(MemberAddresses.IsLoopback))
@@ -165,26 +165,26 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> OfMemory(PinyonOptions options)
     {
-        OptionWords words = options.Words;
+        OptionFormatter words = options.Words;
         (string memory, string inFlight) =
-            (words.Node(nameof(options.MemoryBytes)), words.Node(nameof(options.MaxInFlightBytes)));
+            (words.FormatNodeOption(nameof(options.MemoryBytes)), words.FormatNodeOption(nameof(options.MaxInFlightBytes)));
         long longest = new PeeringOptions().MaxMessageBytes;
         if (options.MaxInFlightBytes < longest)
         {
-            yield return $"{inFlight} must be at least {words.LeastSize(longest)}, the longest message, and is "
-                + $"{words.Size(options.MaxInFlightBytes)}.";
+            yield return $"{inFlight} must be at least {words.FormatMinSize(longest)}, the longest message, and is "
+                + $"{words.FormatSize(options.MaxInFlightBytes)}.";
         }
 
         long available = options.AvailableMemory ?? MemoryFit.Available;
-        string left = $"the {words.Size(available)} that this machine or container has left";
+        string left = $"the {words.FormatSize(available)} that this machine or container has left";
         if (options.MemoryBytes > available)
         {
-            yield return $"{memory} is {words.Size(options.MemoryBytes)}, more than {left}.";
+            yield return $"{memory} is {words.FormatSize(options.MemoryBytes)}, more than {left}.";
         }
         else if (!MemoryFit.Takes(options.MemoryBytes, options.MaxInFlightBytes, available))
         {
-            yield return $"{inFlight} is {words.Size(options.MaxInFlightBytes)}, which with {memory} of "
-                + $"{words.Size(options.MemoryBytes)} is more than {left}.";
+            yield return $"{inFlight} is {words.FormatSize(options.MaxInFlightBytes)}, which with {memory} of "
+                + $"{words.FormatSize(options.MemoryBytes)} is more than {left}.";
         }
     }
 
@@ -192,10 +192,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     {
         if (options.MigrationTimeout >= TimeSpan.Zero && options.MigrationTimeout <= TimeSpan.FromDays(1)) yield break;
         yield return $"{nameof(options.MigrationTimeout)} must be zero to a day, and is "
-            + $"{options.Words.Time(options.MigrationTimeout)}.";
+            + $"{options.Words.FormatDuration(options.MigrationTimeout)}.";
     }
 
-    private static bool IsNamed(PinyonOptions options) => Member.IsName(options.Name ?? "");
+    private static bool IsNamed(PinyonOptions options) => Member.IsValidName(options.Name ?? "");
 
     private static Member? OwnOf(PinyonOptions options) =>
         options.Members.FirstOrDefault(member => member?.Name == options.Name);

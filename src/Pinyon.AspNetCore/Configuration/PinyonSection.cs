@@ -63,8 +63,8 @@ internal static class PinyonSection
             string path = file.OwnText ?? "";
             if (file.IsNamed(nameof(files.Certificate))) files = files with { Certificate = path };
             else if (file.IsNamed(nameof(files.Key))) files = files with { Key = path };
-            else if (file.IsNamed(nameof(files.Authority))) files = files with { Authority = path };
-            else file.Refuse($"there is {nameof(files.Certificate)}, {nameof(files.Key)}, {nameof(files.Authority)}");
+            else if (file.IsNamed(nameof(files.CaCertificate))) files = files with { CaCertificate = path };
+            else file.Refuse($"there is {nameof(files.Certificate)}, {nameof(files.Key)}, {nameof(files.CaCertificate)}");
         }
 
         return files;
@@ -120,7 +120,7 @@ internal static class PinyonSection
         {
             Expiration = reader.Value<TimeSpan>(nameof(PinyonEntryOptions.Expiration)),
             LocalCacheExpiration = reader.Value<TimeSpan>(nameof(PinyonEntryOptions.LocalCacheExpiration)),
-        }.Or(cache.DefaultEntryOptions ?? new());
+        }.WithDefaults(cache.DefaultEntryOptions ?? new());
     }
 
     private static void ReadGroup(SectionReader reader, GroupOptions group)

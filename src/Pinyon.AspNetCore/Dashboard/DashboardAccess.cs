@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Dashboard;
 /// </summary>
 internal static class DashboardAccess
 {
-    private const string Undecided = "The dashboard shows cache keys. Except on localhost in Development, call "
+    private const string AccessNotConfiguredMessage = "The dashboard shows cache keys. Except on localhost in Development, call "
         + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonDashboard().";
 
     /// <summary>
@@ -20,16 +20,16 @@ internal static class DashboardAccess
     /// anonymous access for the endpoint. Requests from the local machine in the Development environment are always
     /// allowed.
     /// </summary>
-    public static RequestDelegate Guard(RequestDelegate answer) => context =>
+    public static RequestDelegate RequireAccess(RequestDelegate handler) => context =>
         HasAccessRule(context) || IsLocalDevelopmentRequest(context)
-            ? answer(context)
-            : DashboardApi.RefuseAsync(context, StatusCodes.Status403Forbidden, Undecided);
+            ? handler(context)
+            : DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, AccessNotConfiguredMessage);
 
     /// <summary>
     /// Returns true if the request's user satisfies the authorization policy. Returns false if
     /// <paramref name="policy"/> is null.
     /// </summary>
-    public static async ValueTask<bool> MeetsAsync(HttpContext context, string? policy)
+    public static async ValueTask<bool> SatisfiesPolicyAsync(HttpContext context, string? policy)
     {
         if (policy is null) return false;
         var authorization = context.RequestServices.GetRequiredService<IAuthorizationService>();
@@ -43,11 +43,11 @@ internal static class DashboardAccess
     {
         if (!context.RequestServices.GetRequiredService<IHostEnvironment>().IsDevelopment()) return false;
         bool isLoopback = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client);
-        return isLoopback && NeedsNoDns(context.Request.Host.Host);
+        return isLoopback && IsIpAddressOrLocalhost(context.Request.Host.Host);
     }
 
     // Accept only IP addresses and localhost names. A web site can point its own DNS name at this machine (DNS
     // rebinding), and the browser would then let the site read the responses.
-    private static bool NeedsNoDns(string host) =>
+    private static bool IsIpAddressOrLocalhost(string host) =>
         IPAddress.TryParse(host, out _) || $".{host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase);
 }

@@ -11,7 +11,7 @@ internal static class DashboardFiles
     /// The Content-Security-Policy header of the dashboard. It allows only the dashboard's own files, and uses Trusted
     /// Types to make the browser refuse to turn any string into HTML.
     /// </summary>
-    private const string Policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    private const string SecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
         + "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
         + "require-trusted-types-for 'script'; trusted-types 'none'";
 
@@ -35,15 +35,15 @@ internal static class DashboardFiles
 
         await using Stream file = typeof(DashboardFiles).Assembly
             .GetManifestResourceStream($"dashboard/{(name.Length == 0 ? "index.html" : name)}")!;
-        response.ContentType = TypeOf(name);
+        response.ContentType = GetContentType(name);
         response.ContentLength = file.Length;
-        response.Headers.ContentSecurityPolicy = Policy;
+        response.Headers.ContentSecurityPolicy = SecurityPolicy;
         response.Headers.XContentTypeOptions = "nosniff";
         response.Headers.CacheControl = "no-cache";
         await file.CopyToAsync(response.Body, context.RequestAborted);
     }
 
-    private static string TypeOf(string name) => Path.GetExtension(name) switch
+    private static string GetContentType(string name) => Path.GetExtension(name) switch
     {
         ".js" => "text/javascript; charset=utf-8",
         ".css" => "text/css; charset=utf-8",

@@ -13,39 +13,39 @@ namespace Pinyon.AspNetCore.Dashboard;
 /// </summary>
 internal static class DashboardReports
 {
-    private const int Spokes = 128;
-    private const int HotKeys = 6;
-    private const int LongestKey = 1024;
+    private const int SpokeCount = 128;
+    private const int MaxHotKeys = 6;
+    private const int MaxKeyLength = 1024;
 
-    public static JsonObject Of(PinyonNode node, string? knownRing)
+    public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum)
     {
         ClusterView view = node.View;
-        string ring = $"{view.Ring:x16}";
+        string ring = $"{view.RingChecksum:x16}";
         KeyValuePair<string, GroupStatistics>[] groups =
-            [.. ((IObservedNode)node).Groups.OrderBy(group => group.Key, StringComparer.Ordinal)];
+            [.. ((INodeStatisticsSource)node).Groups.OrderBy(group => group.Key, StringComparer.Ordinal)];
         return new JsonObject
         {
             ["name"] = view.Self.Name,
             ["ring"] = ring,
-            ["owners"] = ring == knownRing ? null : OwnersOf(view),
-            ["members"] = List(node.Membership.Current.Members
-                .Where(member => member.State is not MemberState.Left).Select(member => Of(member, view))),
-            ["groups"] = List(groups.Select(group => Of(group.Key, group.Value))),
-            ["hotKeys"] = List(groups
-                .SelectMany(group => node.OwnerFor(group.Key).Hottest(HotKeys), (group, hot) => (group.Key, hot))
-                .OrderByDescending(each => each.hot.ReadsPerSecond).Take(HotKeys)
-                .Select(each => Of(each.Key, each.hot))),
-            ["handoff"] = Of(node.Statistics.Handoff),
+            ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(view),
+            ["members"] = ToJsonArray(node.Membership.Current.Members
+                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view))),
+            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Key, group.Value))),
+            ["hotKeys"] = ToJsonArray(groups
+                .SelectMany(group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
+                .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
+                .Select(each => ToJson(each.Key, each.hot))),
+            ["handoff"] = ToJson(node.Statistics.Migration),
         };
     }
 
-    public static JsonObject Of(KeyExplanation key) => new()
+    public static JsonObject ToJson(KeyExplanation key) => new()
     {
         ["slot"] = key.Slot,
         ["owner"] = key.Owner.Name,
-        ["fallback"] = key.NextOwners is [var next, ..] ? next.Name : null,
-        ["replicas"] = List(key.Replicas.Select(member => (JsonNode)member.Name)),
-        ["leaseHolders"] = List(key.Holders.Select(name => (JsonNode)name)),
+        ["fallback"] = key.FallbackNodes is [var next, ..] ? next.Name : null,
+        ["replicas"] = ToJsonArray(key.Replicas.Select(member => (JsonNode)member.Name)),
+        ["leaseHolders"] = ToJsonArray(key.LeaseHolders.Select(name => (JsonNode)name)),
         ["found"] = key.IsFound,
         ["hot"] = key.IsHot,
         ["age"] = key.Age?.TotalSeconds,
@@ -56,26 +56,26 @@ internal static class DashboardReports
     /// Returns, for each member, how many slots it owns in each range of 128 consecutive slots. The dashboard draws
     /// each range as one spoke of the ring.
     /// </summary>
-    private static JsonArray OwnersOf(ClusterView view)
+    private static JsonArray CountSlotsByOwner(ClusterView view)
     {
-        int[][] counts = [.. view.Members.Select(_ => new int[Spokes])];
+        int[][] counts = [.. view.Members.Select(_ => new int[SpokeCount])];
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
-            counts[view.Slots.OwnerOf(slot)][slot * Spokes / KeySlot.Count]++;
+            counts[view.Slots.OwnerOf(slot)][slot * SpokeCount / KeySlot.Count]++;
         }
 
-        return List(view.Members.Zip(counts, (member, spokes) => new JsonObject
+        return ToJsonArray(view.Members.Zip(counts, (member, spokes) => new JsonObject
         {
             ["name"] = member.Name,
-            ["spokes"] = List(spokes.Select(count => (JsonNode)count)),
+            ["spokes"] = ToJsonArray(spokes.Select(count => (JsonNode)count)),
         }));
     }
 
-    private static JsonObject Of(Member member, ClusterView view) => new()
+    private static JsonObject ToJson(Member member, ClusterView view) => new()
     {
         ["name"] = member.Name,
         ["address"] = $"{member.Address}",
-        ["state"] = view.Find(member.Name) switch
+        ["state"] = view.FindLink(member.Name) switch
         {
             { IsLeaving: true } => "leaving",
             { State: LinkState.Down } => "unreachable",
@@ -83,36 +83,36 @@ internal static class DashboardReports
         },
     };
 
-    private static JsonObject Of(string name, GroupStatistics group) => new()
+    private static JsonObject ToJson(string name, GroupStatistics group) => new()
     {
         ["name"] = name,
         ["reads"] = group.Gets,
         ["forwarded"] = group.PeerLoads,
-        ["hits"] = group.Hits + group.Copies.Hits,
+        ["hits"] = group.Hits + group.NearCache.Hits,
         ["writes"] = group.Store.Writes,
         ["loads"] = group.LoadsDeduplicated,
         ["entries"] = group.Store.Entries,
         ["evicted"] = group.Store.Evicted,
-        ["bytes"] = group.Store.Bytes + group.Copies.Bytes,
+        ["bytes"] = group.Store.Bytes + group.NearCache.Bytes,
         ["budget"] = group.BudgetBytes,
     };
 
-    private static JsonObject Of(string group, HotKey hot) => new()
+    private static JsonObject ToJson(string group, HotKey hot) => new()
     {
         ["group"] = group,
-        ["key"] = Encoding.UTF8.GetString(hot.Key.Span[..Math.Min(hot.Key.Length, LongestKey)]),
-        ["isExact"] = hot.Key.Length <= LongestKey && Utf8.IsValid(hot.Key.Span),
+        ["key"] = Encoding.UTF8.GetString(hot.Key.Span[..Math.Min(hot.Key.Length, MaxKeyLength)]),
+        ["isExact"] = hot.Key.Length <= MaxKeyLength && Utf8.IsValid(hot.Key.Span),
         ["rate"] = hot.ReadsPerSecond,
     };
 
-    private static JsonObject Of(HandoffStatistics handoff) => new()
+    private static JsonObject ToJson(MigrationStatistics migration) => new()
     {
-        ["awaited"] = handoff.SlotsAwaited,
-        ["leaving"] = handoff.SlotsLeaving,
-        ["given"] = handoff.SlotsGiven,
-        ["entries"] = handoff.Entries,
-        ["bytes"] = handoff.Bytes,
+        ["awaited"] = migration.SlotsImporting,
+        ["leaving"] = migration.SlotsMigrating,
+        ["given"] = migration.SlotsMigrated,
+        ["entries"] = migration.Entries,
+        ["bytes"] = migration.Bytes,
     };
 
-    private static JsonArray List(IEnumerable<JsonNode> items) => new(items.ToArray());
+    private static JsonArray ToJsonArray(IEnumerable<JsonNode> items) => new(items.ToArray());
 }

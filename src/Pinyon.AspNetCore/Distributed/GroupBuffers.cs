@@ -10,7 +10,7 @@ namespace Pinyon.AspNetCore.Distributed;
 internal static class GroupBuffers
 {
     /// <summary>The maximum number of bytes that is requested from a destination buffer writer at a time.</summary>
-    private const int Piece = 16 << 10;
+    private const int MaxChunkSize = 16 << 10;
 
     /// <summary>
     /// Returns the entry's value as an array, or null if there is no entry. The entry's memory already belongs to the
@@ -20,8 +20,8 @@ internal static class GroupBuffers
     {
         if (entry?.Value is not { } value) return null;
         bool isWholeArray =
-            MemoryMarshal.TryGetArray(value, out ArraySegment<byte> part) && part.Array?.Length == part.Count;
-        return isWholeArray ? part.Array : value.ToArray();
+            MemoryMarshal.TryGetArray(value, out ArraySegment<byte> segment) && segment.Array?.Length == segment.Count;
+        return isWholeArray ? segment.Array : value.ToArray();
     }
 
     /// <summary>
@@ -33,7 +33,7 @@ internal static class GroupBuffers
     /// The value could not be read. Part of it may already have been written to <paramref name="destination"/>.
     /// </exception>
     public static async ValueTask<bool> ReadAsync(
-        Group group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
+        CacheGroup group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (await group.OpenAsync(key, cancellationToken) is not { } entry) return false;
@@ -49,7 +49,7 @@ internal static class GroupBuffers
     /// segment is passed on without copying; multiple segments are first joined in a pooled array.
     /// </summary>
     public static async ValueTask WriteAsync(
-        Group group, CacheKey key, ReadOnlySequence<byte> bytes, CacheValue value, CancellationToken cancellationToken)
+        CacheGroup group, CacheKey key, ReadOnlySequence<byte> bytes, CacheValue value, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (value.TimeToLive <= TimeSpan.Zero)
@@ -76,16 +76,16 @@ internal static class GroupBuffers
     {
         try
         {
-            while (value.Length - value.Position is > 0 and var left)
+            while (value.Length - value.Position is > 0 and var remaining)
             {
-                Memory<byte> buffer = destination.GetMemory((int)Math.Min(left, Piece));
+                Memory<byte> buffer = destination.GetMemory((int)Math.Min(remaining, MaxChunkSize));
                 destination.Advance(await value.ReadAsync(buffer, cancellationToken));
             }
         }
-        catch (IOException fault)
+        catch (IOException exception)
         {
             throw new CacheException(
-                CacheFailure.BrokenAnswer, $"The transfer of the value was interrupted: {fault.Message}", fault);
+                CacheFailure.InvalidReply, $"The transfer of the value was interrupted: {exception.Message}", exception);
         }
     }
 }

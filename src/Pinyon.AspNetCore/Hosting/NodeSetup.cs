@@ -16,28 +16,28 @@ namespace Pinyon.AspNetCore.Hosting;
 /// </summary>
 internal sealed class NodeSetup : IDisposable
 {
-    private readonly LocalInstances? _instances;
+    private readonly LocalInstanceRegistry? _localRegistry;
 
     public NodeSetup(IServiceProvider services, string? key)
     {
-        Options = Validated(services, key);
+        Options = GetValidatedOptions(services, key);
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Hosting");
-        WarnOfGroupsNotInCode();
+        WarnAboutGroupsNotInCode();
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
-        bool isUnconfigured = Options.JoinLocal is null && SaysNothingOfMembers(services, key);
-        if (Options.JoinLocal is true || (isUnconfigured && IsDeveloped(host)))
+        bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
+        if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
         {
-            if (Options.ClusterName == new PinyonOptions().ClusterName) Options.ClusterName = ClusterOf(host, key);
-            _instances = new LocalInstances(LocalInstances.UsualFolder, Options.ClusterName, TakeFreePort());
-            JoinInstances(_instances);
+            if (Options.ClusterName == new PinyonOptions().ClusterName) Options.ClusterName = CreateLocalClusterName(host, key);
+            _localRegistry = new LocalInstanceRegistry(LocalInstanceRegistry.DefaultFolder, Options.ClusterName, ListenOnFreePort());
+            AddLocalInstancesAsSeeds(_localRegistry);
         }
-        else if (IsGuestOfThisMachine)
+        else if (IsLiteMemberOfLocalCluster)
         {
-            TakeFreePort();
+            ListenOnFreePort();
         }
         else if (isUnconfigured && host?.IsDevelopment() is false)
         {
-            HostLog.Alone(Logger, Options.Name);
+            HostingLog.NoClusterConfigured(Logger, Options.Name);
         }
     }
 
@@ -55,12 +55,12 @@ internal sealed class NodeSetup : IDisposable
     /// Whether this node is a lite member without a configured address that joins a cluster on the same machine. Such a
     /// node needs its own port and name, because another member may already use the default port and the machine name.
     /// </summary>
-    private bool IsGuestOfThisMachine => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
+    private bool IsLiteMemberOfLocalCluster => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
         && Options.Contacts.All(MemberAddresses.IsLoopback);
 
     public void Dispose()
     {
-        _instances?.Dispose();
+        _localRegistry?.Dispose();
         Listener?.Dispose();
     }
 
@@ -68,23 +68,23 @@ internal sealed class NodeSetup : IDisposable
     /// Validates the options of every node of the application, so that all errors are reported in one exception, and
     /// returns the options of the node with the given key.
     /// </summary>
-    private static PinyonOptions Validated(IServiceProvider services, string? key)
+    private static PinyonOptions GetValidatedOptions(IServiceProvider services, string? key)
     {
         var all = services.GetRequiredService<IOptionsMonitor<PinyonOptions>>();
-        List<string> faults = [];
-        foreach (NodeKey node in services.GetServices<NodeKey>())
+        List<string> errors = [];
+        foreach (NodeServiceKey node in services.GetServices<NodeServiceKey>())
         {
             try
             {
                 all.Get(node.Value);
             }
-            catch (OptionsValidationException fault)
+            catch (OptionsValidationException exception)
             {
-                faults.AddRange(fault.Failures);
+                errors.AddRange(exception.Failures);
             }
         }
 
-        if (faults.Count > 0) throw new InvalidOptionsException(key ?? "", faults);
+        if (errors.Count > 0) throw new InvalidOptionsException(key ?? "", errors);
         return all.Get(key);
     }
 
@@ -93,51 +93,51 @@ internal sealed class NodeSetup : IDisposable
     /// test hosts the application, because tests would otherwise share cache entries with each other and with the
     /// developer's running instance.
     /// </summary>
-    private static bool IsDeveloped(IHostEnvironment? host) =>
+    private static bool IsRunByDeveloper(IHostEnvironment? host) =>
         host is not null && host.IsDevelopment() && host.ApplicationName == Assembly.GetEntryAssembly()?.GetName().Name;
 
-    private static string ClusterOf(IHostEnvironment? host, string? key) => "local-" + LocalInstances.Digest(
+    private static string CreateLocalClusterName(IHostEnvironment? host, string? key) => "local-" + LocalInstanceRegistry.ShortHash(
         $"{host?.ApplicationName}\n{Path.TrimEndingDirectorySeparator(host?.ContentRootPath ?? "")}\n{key}");
 
-    private bool SaysNothingOfMembers(IServiceProvider services, string? key)
+    private bool HasNoClusterConfiguration(IServiceProvider services, string? key)
     {
         // Check for the registrations without resolving the services. A membership provider may depend on the
         // transport, which depends on the options that are still being built here.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
         return Options is { Members.Count: 0, HasPeers: false, Transport: null }
             && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }
-            && !known.IsKeyedService(typeof(IMembership), key)
+            && !known.IsKeyedService(typeof(IMembershipProvider), key)
             && !known.IsKeyedService(typeof(IPeerTransport), key);
     }
 
-    private void WarnOfGroupsNotInCode()
+    private void WarnAboutGroupsNotInCode()
     {
         if (Options.GroupsInCode is not (> 0 and int count)) return;
         string others = string.Join(", ", Options.Groups.Take(count).Select(group => $"'{group.Name}'"));
-        foreach (GroupOptions group in Options.Groups.Skip(count)) HostLog.GroupNotInCode(Logger, group.Name, others);
+        foreach (GroupOptions group in Options.Groups.Skip(count)) HostingLog.GroupOnlyInConfiguration(Logger, group.Name, others);
     }
 
-    private int TakeFreePort()
+    private int ListenOnFreePort()
     {
         Listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         Listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         Listener.Listen();
         Options.PeerEndpoint = (IPEndPoint)Listener.LocalEndPoint!;
-        bool isUnnamed = Options.Name == Environment.MachineName && Options.PeerCertificate is null;
-        if (isUnnamed) Options.Name += $"-{Options.OwnPort}";
+        bool hasDefaultName = Options.Name == Environment.MachineName && Options.PeerCertificate is null;
+        if (hasDefaultName) Options.Name += $"-{Options.OwnPort}";
         return Options.OwnPort;
     }
 
-    private void JoinInstances(LocalInstances instances)
+    private void AddLocalInstancesAsSeeds(LocalInstanceRegistry instances)
     {
         try
         {
-            foreach (int port in instances.Enter()) Options.Seeds.Add(new HostPort($"{IPAddress.Loopback}", port));
-            HostLog.Local(Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
+            foreach (int port in instances.Register()) Options.Seeds.Add(new HostPort($"{IPAddress.Loopback}", port));
+            HostingLog.JoinedLocalCluster(Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            HostLog.NotAnnounced(Logger, fault.Message);
+            HostingLog.LocalRegistrationFailed(Logger, exception.Message);
         }
     }
 
@@ -145,8 +145,8 @@ internal sealed class NodeSetup : IDisposable
     /// An options validation exception whose message has one error per line. The base class joins the errors with
     /// semicolons.
     /// </summary>
-    private sealed class InvalidOptionsException(string name, List<string> faults)
-        : OptionsValidationException(name, typeof(PinyonOptions), faults)
+    private sealed class InvalidOptionsException(string name, List<string> errors)
+        : OptionsValidationException(name, typeof(PinyonOptions), errors)
     {
         public override string Message => string.Join(Environment.NewLine, Failures);
     }

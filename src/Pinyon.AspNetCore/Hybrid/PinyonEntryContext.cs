@@ -64,13 +64,13 @@ public sealed class PinyonEntryContext
     /// <summary>
     /// The entry options of the call, overridden by any changes that the factory made through this context.
     /// </summary>
-    internal PinyonEntryOptions Options => new PinyonEntryOptions
+    internal PinyonEntryOptions EffectiveOptions => new PinyonEntryOptions
     {
         Expiration = Expiration,
         LocalCacheExpiration = LocalCacheExpiration,
         Flags = Flags,
         LocalSize = LocalSize,
-    }.Or(_options);
+    }.WithDefaults(_options);
 
     /// <summary>
     /// Returns the previous value. A factory returns this result when the origin reports that the value has not

@@ -28,7 +28,7 @@ public sealed class PinyonEntryOptions
 {
     // HybridCacheEntryOptions is sealed and cannot be extended. This table maps each converted instance back to the
     // Pinyon options that it came from, so the cache's methods need no extra overloads.
-    private static readonly ConditionalWeakTable<HybridCacheEntryOptions, PinyonEntryOptions> Extended = [];
+    private static readonly ConditionalWeakTable<HybridCacheEntryOptions, PinyonEntryOptions> ExtendedOptions = [];
 
     private HybridCacheEntryOptions? _standard;
 
@@ -52,7 +52,7 @@ public sealed class PinyonEntryOptions
     /// The size, in bytes, that the object counts towards the limit of the in-process (L1) cache. The default is the
     /// size of the serialized value.
     /// </summary>
-    public long? LocalSize { get; init => field = Within(value, 0, int.MaxValue); }
+    public long? LocalSize { get; init => field = ValidateRange(value, 0, int.MaxValue); }
 
     /// <summary>
     /// The version of the value's serialized form. The default is 0. Increase it when the type changes so that old
@@ -64,7 +64,7 @@ public sealed class PinyonEntryOptions
     /// The maximum random duration that is added to <see cref="Expiration"/>, so that entries that were created
     /// together do not expire together. By default there is no jitter.
     /// </summary>
-    public TimeSpan? JitterMaxDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
+    public TimeSpan? JitterMaxDuration { get; init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
     /// <summary>
     /// The fraction of <see cref="Expiration"/>, from 0 to 1, after which a cache hit also reloads the value in the
@@ -73,7 +73,7 @@ public sealed class PinyonEntryOptions
     /// <remarks>
     /// A background factory outlives the call that started it, so it must not use that caller's scoped services.
     /// </remarks>
-    public double? EagerRefreshThreshold { get; init => field = Within(value, 0, 1); }
+    public double? EagerRefreshThreshold { get; init => field = ValidateRange(value, 0, 1); }
 
     /// <summary>
     /// Whether an expired value is retained, and returned when the factory fails to load a new one. The default is
@@ -85,13 +85,13 @@ public sealed class PinyonEntryOptions
     /// The maximum age of an expired value that fail-safe may return, measured from when the value was stored. The
     /// default is one day.
     /// </summary>
-    public TimeSpan? FailSafeMaxDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
+    public TimeSpan? FailSafeMaxDuration { get; init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
     /// <summary>
     /// How long after a factory failure all instances keep returning the expired value without calling the factory
     /// again. The default is 30 seconds.
     /// </summary>
-    public TimeSpan? FailSafeThrottleDuration { get; init => field = Within(value, TimeSpan.Zero, TimeSpan.MaxValue); }
+    public TimeSpan? FailSafeThrottleDuration { get; init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue); }
 
     /// <summary>
     /// Whether a read without a factory returns an expired value that fail-safe has retained. The default is false.
@@ -102,13 +102,13 @@ public sealed class PinyonEntryOptions
     /// How long a caller waits for the factory when fail-safe has an expired value. After this time, the caller
     /// receives the expired value. By default there is no limit.
     /// </summary>
-    public TimeSpan? FactorySoftTimeout { get; init => field = WaitOf(value); }
+    public TimeSpan? FactorySoftTimeout { get; init => field = ValidateTimeout(value); }
 
     /// <summary>
     /// The maximum time that a caller waits for the factory. After this time, the caller receives the expired value if
     /// fail-safe has one, and a <see cref="TimeoutException"/> otherwise. By default there is no limit.
     /// </summary>
-    public TimeSpan? FactoryHardTimeout { get; init => field = WaitOf(value); }
+    public TimeSpan? FactoryHardTimeout { get; init => field = ValidateTimeout(value); }
 
     /// <summary>
     /// Whether the factory keeps running, and its result is cached, after all of its callers have timed out. The
@@ -132,7 +132,7 @@ public sealed class PinyonEntryOptions
     public static implicit operator PinyonEntryOptions?(HybridCacheEntryOptions? options)
     {
         if (options is null) return null;
-        if (Extended.TryGetValue(options, out PinyonEntryOptions? extended)) return extended;
+        if (ExtendedOptions.TryGetValue(options, out PinyonEntryOptions? extended)) return extended;
         return new PinyonEntryOptions
         {
             Expiration = options.Expiration,
@@ -142,38 +142,38 @@ public sealed class PinyonEntryOptions
         };
     }
 
-    internal bool Has(HybridCacheEntryFlags flag) => (Flags & flag) == flag;
+    internal bool HasFlag(HybridCacheEntryFlags flag) => (Flags & flag) == flag;
 
     /// <summary>
-    /// Returns a copy of these options in which each null property takes its value from <paramref name="other"/>.
+    /// Returns a copy of these options in which each null property takes its value from <paramref name="defaults"/>.
     /// </summary>
-    internal PinyonEntryOptions Or(PinyonEntryOptions other) => new()
+    internal PinyonEntryOptions WithDefaults(PinyonEntryOptions defaults) => new()
     {
-        Expiration = Expiration ?? other.Expiration,
-        LocalCacheExpiration = LocalCacheExpiration ?? other.LocalCacheExpiration,
-        Flags = Flags ?? other.Flags,
-        LocalSize = LocalSize ?? other.LocalSize,
-        SchemaVersion = SchemaVersion ?? other.SchemaVersion,
-        JitterMaxDuration = JitterMaxDuration ?? other.JitterMaxDuration,
-        EagerRefreshThreshold = EagerRefreshThreshold ?? other.EagerRefreshThreshold,
-        IsFailSafeEnabled = IsFailSafeEnabled ?? other.IsFailSafeEnabled,
-        FailSafeMaxDuration = FailSafeMaxDuration ?? other.FailSafeMaxDuration,
-        FailSafeThrottleDuration = FailSafeThrottleDuration ?? other.FailSafeThrottleDuration,
-        AllowStaleOnReadOnly = AllowStaleOnReadOnly ?? other.AllowStaleOnReadOnly,
-        FactorySoftTimeout = FactorySoftTimeout ?? other.FactorySoftTimeout,
-        FactoryHardTimeout = FactoryHardTimeout ?? other.FactoryHardTimeout,
+        Expiration = Expiration ?? defaults.Expiration,
+        LocalCacheExpiration = LocalCacheExpiration ?? defaults.LocalCacheExpiration,
+        Flags = Flags ?? defaults.Flags,
+        LocalSize = LocalSize ?? defaults.LocalSize,
+        SchemaVersion = SchemaVersion ?? defaults.SchemaVersion,
+        JitterMaxDuration = JitterMaxDuration ?? defaults.JitterMaxDuration,
+        EagerRefreshThreshold = EagerRefreshThreshold ?? defaults.EagerRefreshThreshold,
+        IsFailSafeEnabled = IsFailSafeEnabled ?? defaults.IsFailSafeEnabled,
+        FailSafeMaxDuration = FailSafeMaxDuration ?? defaults.FailSafeMaxDuration,
+        FailSafeThrottleDuration = FailSafeThrottleDuration ?? defaults.FailSafeThrottleDuration,
+        AllowStaleOnReadOnly = AllowStaleOnReadOnly ?? defaults.AllowStaleOnReadOnly,
+        FactorySoftTimeout = FactorySoftTimeout ?? defaults.FactorySoftTimeout,
+        FactoryHardTimeout = FactoryHardTimeout ?? defaults.FactoryHardTimeout,
         AllowTimedOutFactoryBackgroundCompletion =
-            AllowTimedOutFactoryBackgroundCompletion ?? other.AllowTimedOutFactoryBackgroundCompletion,
+            AllowTimedOutFactoryBackgroundCompletion ?? defaults.AllowTimedOutFactoryBackgroundCompletion,
     };
 
-    private static TimeSpan? WaitOf(TimeSpan? time, [CallerMemberName] string name = "") =>
-        Within(time == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : time, TimeSpan.Zero, TimeSpan.MaxValue, name);
+    private static TimeSpan? ValidateTimeout(TimeSpan? time, [CallerMemberName] string name = "") =>
+        ValidateRange(time == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : time, TimeSpan.Zero, TimeSpan.MaxValue, name);
 
-    private static T? Within<T>(T? value, T least, T most, [CallerMemberName] string name = "")
+    private static T? ValidateRange<T>(T? value, T min, T max, [CallerMemberName] string name = "")
         where T : struct, IComparable<T>
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(value ?? least, least, name);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(value ?? most, most, name);
+        ArgumentOutOfRangeException.ThrowIfLessThan(value ?? min, min, name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(value ?? max, max, name);
         return value;
     }
 
@@ -185,7 +185,7 @@ public sealed class PinyonEntryOptions
             LocalCacheExpiration = LocalCacheExpiration,
             Flags = Flags,
         };
-        Extended.Add(standard, this);
+        ExtendedOptions.Add(standard, this);
         return standard;
     }
 }

@@ -8,15 +8,15 @@ public sealed class PinyonHybridCacheOptions
     /// <summary>
     /// The upper limit for <see cref="MaximumKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
     /// </summary>
-    private const int LongestKey = CacheKey.MaxLength / 3;
+    private const int KeyLengthLimit = CacheKey.MaxLength / 3;
 
-    private const long LongestPayload = 64 << 20;
+    private const long PayloadBytesLimit = 64 << 20;
 
     /// <summary>
     /// The upper limit for <see cref="MaximumFactoryTime"/>. Tombstones are retained for ten minutes, and a load that
     /// ran longer could store a value that was removed while it ran.
     /// </summary>
-    private static readonly TimeSpan LongestFactory = TimeSpan.FromMinutes(9);
+    private static readonly TimeSpan FactoryTimeLimit = TimeSpan.FromMinutes(9);
 
     /// <summary>
     /// The entry options that apply when neither the call nor <see cref="EntryOptionsByPrefix"/> sets a value.
@@ -71,29 +71,29 @@ public sealed class PinyonHybridCacheOptions
     /// A callback that is invoked for each cache event in this application instance. It runs on the thread that caused
     /// the event, so it must return quickly. Exceptions that it throws are caught and logged.
     /// </summary>
-    public Action<HybridEvent>? OnEvent { get; set; }
+    public Action<HybridCacheEvent>? OnEvent { get; set; }
 
     /// <summary>
     /// The log level for each kind of cache event. Each kind is logged at most once every ten seconds. By default,
     /// failures are logged as warnings and other kinds are not logged.
     /// </summary>
-    public IDictionary<HybridEventKind, LogLevel> LogLevels { get; } = Enum.GetValues<HybridEventKind>()
-        .ToDictionary(kind => kind, kind => kind >= HybridEventKind.FactoryFailed ? LogLevel.Warning : LogLevel.None);
+    public IDictionary<HybridCacheEventKind, LogLevel> LogLevels { get; } = Enum.GetValues<HybridCacheEventKind>()
+        .ToDictionary(kind => kind, kind => kind >= HybridCacheEventKind.FactoryFailed ? LogLevel.Warning : LogLevel.None);
 
     /// <summary>Validates these options, and returns one message per validation error.</summary>
     internal IEnumerable<string> Validate()
     {
-        if (MaximumKeyLength is < 1 or > LongestKey) yield return $"MaximumKeyLength must be 1 to {LongestKey}.";
+        if (MaximumKeyLength is < 1 or > KeyLengthLimit) yield return $"MaximumKeyLength must be 1 to {KeyLengthLimit}.";
         if (MaximumLocalEntries < 0) yield return "MaximumLocalEntries must not be negative.";
         if (MaximumLocalBytes < 0) yield return "MaximumLocalBytes must not be negative.";
-        if (MaximumPayloadBytes is < 1 or > LongestPayload)
+        if (MaximumPayloadBytes is < 1 or > PayloadBytesLimit)
         {
-            yield return $"MaximumPayloadBytes must be 1 to {LongestPayload}.";
+            yield return $"MaximumPayloadBytes must be 1 to {PayloadBytesLimit}.";
         }
 
-        if (MaximumFactoryTime <= TimeSpan.Zero || MaximumFactoryTime > LongestFactory)
+        if (MaximumFactoryTime <= TimeSpan.Zero || MaximumFactoryTime > FactoryTimeLimit)
         {
-            yield return $"MaximumFactoryTime must be more than zero and at most {LongestFactory.Minutes} minutes.";
+            yield return $"MaximumFactoryTime must be more than zero and at most {FactoryTimeLimit.Minutes} minutes.";
         }
     }
 }

@@ -18,12 +18,12 @@ internal sealed class MetricFamily
     private const int MaxSeries = 2000;
 
     private readonly ConcurrentDictionary<Tag[], MetricSeries> _series = new(new TagsComparer());
-    private readonly Lock _adding = new();
+    private readonly Lock _seriesLock = new();
     private readonly Instrument _instrument;
     private readonly string _type;
     private readonly string _name;
-    private readonly double[]? _bounds;
-    private int _count;
+    private readonly double[]? _bucketBounds;
+    private int _seriesCount;
 
     public MetricFamily(Instrument instrument)
     {
@@ -35,7 +35,7 @@ internal sealed class MetricFamily
         if (!_name.EndsWith(unit, StringComparison.Ordinal)) _name += unit;
         if (_type is "counter") _name += "_total";
         if (_type is not "histogram") return;
-        _bounds = [.. (instrument as Histogram<double>)?.Advice?.HistogramBucketBoundaries ?? []];
+        _bucketBounds = [.. (instrument as Histogram<double>)?.Advice?.HistogramBucketBoundaries ?? []];
     }
 
     /// <summary>
@@ -45,7 +45,7 @@ internal sealed class MetricFamily
     public void Add(double value, ReadOnlySpan<Tag> tags)
     {
         _series.GetAlternateLookup<ReadOnlySpan<Tag>>().TryGetValue(tags, out MetricSeries? series);
-        (series ?? Begin(tags))?.Add(value);
+        (series ?? TryAddSeries(tags))?.Add(value);
     }
 
     /// <summary>
@@ -55,7 +55,7 @@ internal sealed class MetricFamily
     public void WriteTo(StringBuilder text)
     {
         text.Append($"# HELP {_name} {_instrument.Description}\n# TYPE {_name} {_type}\n");
-        bool isFull = _count >= MaxSeries;
+        bool isFull = _seriesCount >= MaxSeries;
         foreach ((Tag[] tags, MetricSeries series) in _series)
         {
             bool hasChanged = series.WriteTo(text, _name);
@@ -73,22 +73,22 @@ internal sealed class MetricFamily
         return isCounter ? "counter" : "gauge";
     }
 
-    private MetricSeries? Begin(ReadOnlySpan<Tag> tags)
+    private MetricSeries? TryAddSeries(ReadOnlySpan<Tag> tags)
     {
-        lock (_adding)
+        lock (_seriesLock)
         {
-            if (_count >= MaxSeries) return null;
+            if (_seriesCount >= MaxSeries) return null;
             Tag[] key = [.. tags];
-            if (_series.TryAdd(key, new MetricSeries(key, _bounds))) _count++;
+            if (_series.TryAdd(key, new MetricSeries(key, _bucketBounds))) _seriesCount++;
             return _series[key];
         }
     }
 
     private void Remove(Tag[] tags)
     {
-        lock (_adding)
+        lock (_seriesLock)
         {
-            if (_series.TryRemove(tags, out _)) _count--;
+            if (_series.TryRemove(tags, out _)) _seriesCount--;
         }
     }
 

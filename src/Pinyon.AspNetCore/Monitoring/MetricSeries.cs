@@ -8,21 +8,21 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// the count per bucket.
 /// </summary>
 /// <param name="tags">The labels that identify the series.</param>
-/// <param name="bounds">
+/// <param name="bucketBounds">
 /// The upper bounds of the histogram buckets in ascending order, or null if the instrument is not a histogram.
 /// </param>
-internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[]? bounds)
+internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[]? bucketBounds)
 {
-    private readonly string _labels = string.Join(',', tags.Select(LabelOf));
-    private readonly long[] _counts = new long[(bounds?.Length ?? 0) + 1];
+    private readonly string _labels = string.Join(',', tags.Select(FormatLabel));
+    private readonly long[] _bucketCounts = new long[(bucketBounds?.Length ?? 0) + 1];
     private double _sum;
-    private long _written;
+    private long _countAtLastScrape;
 
     public void Add(double value)
     {
         int bucket = 0;
-        while (bucket < bounds?.Length && value > bounds[bucket]) bucket++;
-        Interlocked.Increment(ref _counts[bucket]);
+        while (bucket < bucketBounds?.Length && value > bucketBounds[bucket]) bucket++;
+        Interlocked.Increment(ref _bucketCounts[bucket]);
         double sum;
         do sum = _sum;
         while (!Interlocked.CompareExchange(ref _sum, sum + value, sum).Equals(sum));
@@ -32,28 +32,28 @@ internal sealed class MetricSeries(KeyValuePair<string, object?>[] tags, double[
     /// <returns>True if a measurement was recorded since the previous call.</returns>
     public bool WriteTo(StringBuilder text, string name)
     {
-        if (bounds is null) text.Append(InvariantCulture, $"{name}{{{_labels}}} {_sum}\n");
-        else WriteHistogram(text, name, bounds);
-        long before = _written;
-        _written = _counts.Sum();
-        return _written > before;
+        if (bucketBounds is null) text.Append(InvariantCulture, $"{name}{{{_labels}}} {_sum}\n");
+        else WriteHistogram(text, name, bucketBounds);
+        long before = _countAtLastScrape;
+        _countAtLastScrape = _bucketCounts.Sum();
+        return _countAtLastScrape > before;
     }
 
-    private void WriteHistogram(StringBuilder text, string name, double[] upper)
+    private void WriteHistogram(StringBuilder text, string name, double[] upperBounds)
     {
         long count = 0;
         string comma = _labels.Length > 0 ? "," : "";
-        for (int i = 0; i < _counts.Length; i++)
+        for (int i = 0; i < _bucketCounts.Length; i++)
         {
-            count += Volatile.Read(ref _counts[i]);
-            string bound = i < upper.Length ? upper[i].ToString("g", InvariantCulture) : "+Inf";
+            count += Volatile.Read(ref _bucketCounts[i]);
+            string bound = i < upperBounds.Length ? upperBounds[i].ToString("g", InvariantCulture) : "+Inf";
             text.Append(InvariantCulture, $"{name}_bucket{{{_labels}{comma}le=\"{bound}\"}} {count}\n");
         }
 
         text.Append(InvariantCulture, $"{name}_sum{{{_labels}}} {_sum}\n{name}_count{{{_labels}}} {count}\n");
     }
 
-    private static string LabelOf(KeyValuePair<string, object?> tag)
+    private static string FormatLabel(KeyValuePair<string, object?> tag)
     {
         var value = new StringBuilder(Convert.ToString(tag.Value, InvariantCulture));
         value.Replace(@"\", @"\\").Replace("\"", "\\\"").Replace("\n", @"\n");

@@ -14,7 +14,7 @@ public sealed class TypedGroup<T>
 {
     private readonly ValueCodec<T> _codec;
 
-    internal TypedGroup(Group group, ValueCodec<T> codec)
+    internal TypedGroup(CacheGroup group, ValueCodec<T> codec)
     {
         Untyped = group;
         _codec = codec;
@@ -23,17 +23,17 @@ public sealed class TypedGroup<T>
     /// <summary>
     /// The underlying cache group, whose values are bytes. Use it for tags, conditional writes, scans and statistics.
     /// </summary>
-    public Group Untyped { get; }
+    public CacheGroup Untyped { get; }
 
-    /// <inheritdoc cref="Group.GetAsync"/>
+    /// <inheritdoc cref="CacheGroup.GetAsync"/>
     public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default) =>
         await Untyped.GetAsync(key, cancellationToken) is { } entry ? _codec.Read(entry.Value) : null;
 
-    /// <inheritdoc cref="Group.TryGetAsync"/>
-    public async ValueTask<T?> TryGetAsync(string key, CancellationToken cancellationToken = default) =>
-        await Untyped.TryGetAsync(key, cancellationToken) is { } entry ? _codec.Read(entry.Value) : null;
+    /// <inheritdoc cref="CacheGroup.GetIfPresentAsync"/>
+    public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default) =>
+        await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry ? _codec.Read(entry.Value) : null;
 
-    /// <inheritdoc cref="Group.SetAsync"/>
+    /// <inheritdoc cref="CacheGroup.SetAsync"/>
     public ValueTask SetAsync(
         string key, T value, TimeSpan? timeToLive = null, CancellationToken cancellationToken = default)
     {
@@ -41,7 +41,7 @@ public sealed class TypedGroup<T>
         return Untyped.SetAsync(key, new CacheValue(_codec.ToBytes(value), TimeToLive: timeToLive), cancellationToken);
     }
 
-    /// <inheritdoc cref="Group.RemoveAsync(CacheKey, CancellationToken)"/>
+    /// <inheritdoc cref="CacheGroup.RemoveAsync(CacheKey, CancellationToken)"/>
     public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default) =>
         Untyped.RemoveAsync(key, cancellationToken);
 }

@@ -38,16 +38,16 @@ internal sealed class BulkClient : IDisposable
     /// wait there for the message budget could fill the connection's window, and block the request that holds the
     /// budget.
     /// </summary>
-    private const int MaxUnread = (ConnectionWindow / 2) - StreamWindow;
+    private const int MaxUnreadBytes = (ConnectionWindow / 2) - StreamWindow;
 
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 
     private readonly Member _member;
     private readonly PeeringOptions _options;
     private readonly MessageBudgets _budgets;
-    private readonly MessageBudget _unread;
+    private readonly MessageBudget _unreadBudget;
     private readonly GrpcChannel? _channel;
-    private readonly CallInvoker _calls;
+    private readonly CallInvoker _invoker;
 
     // Never disposed: it has neither a timer nor a wait handle, and calls may register callbacks on it at any time.
     private readonly CancellationTokenSource _closed = new();
@@ -55,59 +55,59 @@ internal sealed class BulkClient : IDisposable
 
     // Simulation tests pass `calls` to carry the messages. Otherwise the client creates its own gRPC channel.
     public BulkClient(
-        Member member, PeeringOptions options, MessageBudgets budgets, CallInvoker? calls = null)
+        Member member, PeeringOptions options, MessageBudgets budgets, CallInvoker? invoker = null)
     {
         _member = member;
         _options = options;
         _budgets = budgets;
-        _unread = new MessageBudget(MaxUnread, options.TimeProvider);
-        _channel = calls is null ? MakeChannel(member, options) : null;
-        _calls = calls ?? _channel!.CreateCallInvoker();
+        _unreadBudget = new MessageBudget(MaxUnreadBytes, options.TimeProvider);
+        _channel = invoker is null ? CreateChannel(member, options) : null;
+        _invoker = invoker ?? _channel!.CreateCallInvoker();
     }
 
     /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
     /// <exception cref="PeerException">No valid reply arrived.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
-    public ValueTask<PeerReply> AskAsync(
+    public ValueTask<PeerReply> CallAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        LimitAsync(limits => AskAsync(request, limits), timeout, cancellationToken);
+        RunWithTimeoutsAsync(timeouts => CallAsync(request, timeouts), timeout, cancellationToken);
 
     /// <summary>Fetches a reply that the member deferred because it was too large for the peer connection.</summary>
-    /// <param name="ticket">The reply ID that the member sent instead of the reply.</param>
+    /// <param name="replyId">The reply ID that the member sent instead of the reply.</param>
     /// <param name="timeout">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="PeerException">No valid reply arrived.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
-    public ValueTask<PeerReply> FetchAsync(ulong ticket, TimeSpan timeout, CancellationToken cancellationToken) =>
-        LimitAsync(limits => FetchAsync(ticket, limits), timeout, cancellationToken);
+    public ValueTask<PeerReply> FetchAsync(ulong replyId, TimeSpan timeout, CancellationToken cancellationToken) =>
+        RunWithTimeoutsAsync(timeouts => FetchAsync(replyId, timeouts), timeout, cancellationToken);
 
     /// <summary>Closes the HTTP/2 connections. Active calls fail as unreachable.</summary>
     public void Dispose()
     {
         _isClosed = true;
-        _ = EndCallsAsync();
+        _ = CancelCallsAsync();
         _channel?.Dispose();
     }
 
-    private async Task EndCallsAsync()
+    private async Task CancelCallsAsync()
     {
         await Task.Yield(); // Cancel on another thread, so that a caller's blocking continuation cannot delay Dispose.
         _closed.Cancel();
     }
 
-    private static GrpcChannel MakeChannel(Member member, PeeringOptions options)
+    private static GrpcChannel CreateChannel(Member member, PeeringOptions options)
     {
         var address = new UriBuilder(Uri.UriSchemeHttp, member.Address.Host, member.Address.Port);
         return GrpcChannel.ForAddress(address.Uri, new GrpcChannelOptions
         {
-            HttpHandler = MakeHandler(member, options),
+            HttpHandler = CreateHandler(member, options),
             DisposeHttpClient = true,
             MaxReceiveMessageSize = Chunk.MaxLength,
             CompressionProviders = [],
         });
     }
 
-    private static SocketsHttpHandler MakeHandler(Member member, PeeringOptions options) => new()
+    private static SocketsHttpHandler CreateHandler(Member member, PeeringOptions options) => new()
     {
         UseProxy = false,
         UseCookies = false,
@@ -131,8 +131,8 @@ internal sealed class BulkClient : IDisposable
     /// <summary>
     /// Creates gRPC call options that pass the call's deadline to the member and carry its cancellation token.
     /// </summary>
-    private CallOptions Until(CallLimits limits) => new(
-        deadline: (_options.GrpcTime.GetUtcNow() + limits.Remaining).UtcDateTime, cancellationToken: limits.Token);
+    private CallOptions CreateCallOptions(BulkCallTimeouts timeouts) => new(
+        deadline: (_options.GrpcTime.GetUtcNow() + timeouts.Remaining).UtcDateTime, cancellationToken: timeouts.Token);
 
     private static long LengthOf(PeerRequest request)
     {
@@ -146,26 +146,26 @@ internal sealed class BulkClient : IDisposable
         return bytes;
     }
 
-    private async ValueTask<PeerReply> AskAsync(PeerRequest request, CallLimits limits)
+    private async ValueTask<PeerReply> CallAsync(PeerRequest request, BulkCallTimeouts timeouts)
     {
         // 1. Reserve the message budget before the request is copied into chunks. A single large value is streamed
         //    without copying, so it does not count.
         long length = LengthOf(request);
         OutgoingMessage.ThrowIfTooLong(length, _options.MaxMessageBytes);
         bool isUrgent = request.Operation.IsUrgent();
-        using BudgetShare unread = await limits.TakeAsync(
-            isUrgent ? MessageBudgets.Unbounded.RequestsSent : _unread,
+        using BudgetReservation unread = await timeouts.ReserveAsync(
+            isUrgent ? MessageBudgets.Unbounded.RequestsSent : _unreadBudget,
             Math.Min(length, StreamWindow),
-            limits.Remaining);
-        MessageBudgets from = isUrgent ? MessageBudgets.Unbounded : _budgets;
-        ValueStream? value = request.Items is [{ Length: > PeerResult.LongestInMemory } only]
-            ? only.Stream ?? new ValueInMemory(only.Value)
+            timeouts.Remaining);
+        MessageBudgets requestBudgets = isUrgent ? MessageBudgets.Unbounded : _budgets;
+        ValueStream? value = request.Items is [{ Length: > PeerResult.MaxInlineValueLength } only]
+            ? only.Stream ?? new MemoryValueStream(only.Value)
             : null;
-        using BudgetShare share = await limits.TakeAsync(
-            from.RequestsSent, length - (value?.Length ?? 0), limits.Remaining);
+        using BudgetReservation reservation = await timeouts.ReserveAsync(
+            requestBudgets.RequestsSent, length - (value?.Length ?? 0), timeouts.Remaining);
 
         // 2. Send the request.
-        var call = _calls.AsyncDuplexStreamingCall(BulkMethods.Ask, host: null, Until(limits));
+        var call = _invoker.AsyncDuplexStreamingCall(BulkMethods.Ask, host: null, CreateCallOptions(timeouts));
         if (value is not null)
         {
             request = request with { Items = [request.Items[0] with { Value = default, Stream = value }] };
@@ -173,7 +173,7 @@ internal sealed class BulkClient : IDisposable
 
         try
         {
-            await SendAsync(request, value, call.RequestStream, limits);
+            await SendAsync(request, value, call.RequestStream, timeouts);
         }
         catch
         {
@@ -181,27 +181,27 @@ internal sealed class BulkClient : IDisposable
             throw;
         }
 
-        share.Dispose();
+        reservation.Dispose();
 
         // 3. Read the reply. A reply without values bypasses the budget, so that a write that has been applied never
         //    fails as busy.
-        MessageBudgets to = request.Operation.HasLongReplies() ? from : MessageBudgets.Unbounded;
-        return await ReadAsync(call, call.ResponseStream, to.RepliesTaken, limits);
+        MessageBudgets replyBudgets = request.Operation.HasLargeReplies() ? requestBudgets : MessageBudgets.Unbounded;
+        return await ReadAsync(call, call.ResponseStream, replyBudgets.RepliesReceived, timeouts);
     }
 
-    private async ValueTask<PeerReply> FetchAsync(ulong ticket, CallLimits limits)
+    private async ValueTask<PeerReply> FetchAsync(ulong replyId, BulkCallTimeouts timeouts)
     {
         // The member immediately sends a full flow-control window of the reply, so reserve that much budget before
         // making the call.
-        BudgetShare window = await limits.TakeAsync(_budgets.RepliesTaken, ReplyWindow, limits.Remaining);
+        BudgetReservation window = await timeouts.ReserveAsync(_budgets.RepliesReceived, ReplyWindow, timeouts.Remaining);
         try
         {
             // Send no gRPC deadline: the reply already exists, and the time to transfer it is limited separately from
             // the request's timeout.
-            var options = new CallOptions(cancellationToken: limits.Token);
-            var call = _calls.AsyncServerStreamingCall(
-                BulkMethods.Fetch, host: null, options, new Ticket { Number = ticket });
-            return await ReadAsync(call, call.ResponseStream, _budgets.RepliesTaken, limits, window);
+            var options = new CallOptions(cancellationToken: timeouts.Token);
+            var call = _invoker.AsyncServerStreamingCall(
+                BulkMethods.Fetch, host: null, options, new Ticket { Number = replyId });
+            return await ReadAsync(call, call.ResponseStream, _budgets.RepliesReceived, timeouts, window);
         }
         catch
         {
@@ -211,16 +211,16 @@ internal sealed class BulkClient : IDisposable
     }
 
     private async Task SendAsync(
-        PeerRequest request, ValueStream? value, IClientStreamWriter<Chunk> chunks, CallLimits limits)
+        PeerRequest request, ValueStream? value, IClientStreamWriter<Chunk> chunks, BulkCallTimeouts timeouts)
     {
         using var message = new OutgoingMessage(_options.MaxMessageBytes);
         RequestCodec.Write(request, message);
         try
         {
-            await message.SendAsync(chunks, value, limits);
+            await message.SendAsync(chunks, value, timeouts);
             await chunks.CompleteAsync();
         }
-        catch (Exception fault) when (fault is RpcException or OperationCanceledException or InvalidOperationException)
+        catch (Exception error) when (error is RpcException or OperationCanceledException or InvalidOperationException)
         {
             // The member replied before reading the whole request, or the connection broke. Reading the reply reveals
             // which.
@@ -229,51 +229,51 @@ internal sealed class BulkClient : IDisposable
 
     /// <summary>Reads and decodes the reply of a gRPC call.</summary>
     /// <returns>
-    /// The reply. If the reply has a value stream, that stream owns <paramref name="call"/>, <paramref name="limits"/>
+    /// The reply. If the reply has a value stream, that stream owns <paramref name="call"/>, <paramref name="timeouts"/>
     /// and <paramref name="window"/>. Otherwise the call has been disposed.
     /// </returns>
     private async ValueTask<PeerReply> ReadAsync(
         IDisposable call,
         IAsyncStreamReader<Chunk> chunks,
         MessageBudget budget,
-        CallLimits limits,
-        BudgetShare? window = null)
+        BulkCallTimeouts timeouts,
+        BudgetReservation? window = null)
     {
         PeerReply? streamed = null;
         try
         {
-            var message = new IncomingMessage(chunks, limits, _options.MaxMessageBytes);
-            await message.BeginAsync();
+            var message = new IncomingMessage(chunks, timeouts, _options.MaxMessageBytes);
+            await message.ReadFirstChunkAsync();
             if (message.TryBeginValue(out ReadOnlyMemory<byte> head, out IncomingValue? value)
-                && ReplyCodec.Read(head, value, out PeerReply? begun) is WireFault.None)
+                && ReplyCodec.Read(head, value, out PeerReply? partialReply) is ProtocolError.None)
             {
-                window ??= await limits.TakeAsync(
-                    _budgets.RepliesTaken, Math.Min(message.Length, ReplyWindow), limits.Remaining);
+                window ??= await timeouts.ReserveAsync(
+                    _budgets.RepliesReceived, Math.Min(message.Length, ReplyWindow), timeouts.Remaining);
                 window.ShrinkTo(message.Length);
-                streamed = begun;
+                streamed = partialReply;
                 message.SkipHead(head.Length);
-                limits.BeginTransfer(message.Length);
-                value.Fault = fault => Name(fault as PeerException ?? limits.Reason ?? Translate(fault));
-                value.Own(call, limits, window);
+                timeouts.BeginTransfer(message.Length);
+                value.TranslateException = error => WithMemberName(error as PeerException ?? timeouts.CancellationReason ?? Translate(error));
+                value.TakeOwnership(call, timeouts, window);
                 return streamed!;
             }
 
             window?.Dispose(); // The reply is not streamed, so its whole length is reserved instead.
-            using BudgetShare share = await limits.TakeAsync(budget, message.Length, limits.Remaining);
-            WireFault fault = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);
-            if (fault is not WireFault.None)
+            using BudgetReservation reservation = await timeouts.ReserveAsync(budget, message.Length, timeouts.Remaining);
+            ProtocolError error = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);
+            if (error is not ProtocolError.None)
             {
-                throw new PeerException(PeerFailure.Broken, WireFaultText.Describe(fault));
+                throw new PeerException(PeerFailure.InvalidMessage, ProtocolErrorMessages.Describe(error));
             }
 
             return reply!;
         }
-        catch (PeerException fault)
+        catch (PeerException error)
         {
             // A reply that exceeds this node's size limit counts as invalid. TooLarge is reserved for rejected
             // requests.
-            PeerFailure failure = fault.Failure is PeerFailure.TooLarge ? PeerFailure.Broken : fault.Failure;
-            throw new PeerException(failure, $"the reply was rejected: {fault.Message}") { WasOfReply = true };
+            PeerFailure failure = error.Failure is PeerFailure.TooLarge ? PeerFailure.InvalidMessage : error.Failure;
+            throw new PeerException(failure, $"the reply was rejected: {error.Message}") { IsReplyFailure = true };
         }
         finally
         {
@@ -281,39 +281,39 @@ internal sealed class BulkClient : IDisposable
         }
     }
 
-    private async ValueTask<PeerReply> LimitAsync(
-        Func<CallLimits, ValueTask<PeerReply>> call, TimeSpan timeout, CancellationToken cancellationToken)
+    private async ValueTask<PeerReply> RunWithTimeoutsAsync(
+        Func<BulkCallTimeouts, ValueTask<PeerReply>> call, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var limits = new CallLimits(_options.TimeProvider, timeout, cancellationToken, _closed.Token);
+        var timeouts = new BulkCallTimeouts(_options.TimeProvider, timeout, cancellationToken, _closed.Token);
         bool isStreamed = false;
         try
         {
-            limits.Token.ThrowIfCancellationRequested();
-            PeerReply reply = await call(limits);
+            timeouts.Token.ThrowIfCancellationRequested();
+            PeerReply reply = await call(timeouts);
             isStreamed = reply.IsStreamed;
             return reply;
         }
-        catch (PeerException fault)
+        catch (PeerException error)
         {
-            throw Name(fault);
+            throw WithMemberName(error);
         }
-        catch (Exception fault)
+        catch (Exception error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw Name(limits.Reason ?? Translate(fault));
+            throw WithMemberName(timeouts.CancellationReason ?? Translate(error));
         }
         finally
         {
-            if (!isStreamed) limits.Dispose();
+            if (!isStreamed) timeouts.Dispose();
         }
     }
 
     /// <summary>Returns a copy of the exception whose message includes the member's name and address.</summary>
-    private PeerException Name(PeerException fault) => PeerFailureText.Make(
-        fault.Failure, _member, fault.Message, fault.InnerException, fault.WasNeverSent, fault.WasOfReply);
+    private PeerException WithMemberName(PeerException error) => PeerExceptionFactory.Create(
+        error.Failure, _member, error.Message, error.InnerException, error.WasNeverSent, error.IsReplyFailure);
 
-    private PeerException Translate(Exception fault) => fault is RpcException status && !_isClosed
-        ? BulkFaults.FromStatus(status, _options.ConnectTimeout)
-        : new PeerException(PeerFailure.Unreachable, _isClosed ? CallLimits.ClosedHere : fault.Message, fault);
+    private PeerException Translate(Exception error) => error is RpcException status && !_isClosed
+        ? BulkStatusMapper.FromStatus(status, _options.ConnectTimeout)
+        : new PeerException(PeerFailure.Unreachable, _isClosed ? BulkCallTimeouts.ClosedLocallyMessage : error.Message, error);
 }

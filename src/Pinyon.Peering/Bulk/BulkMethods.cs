@@ -11,11 +11,11 @@ internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
 {
     public const string Service = "pinyon.peer.v2.Bulk";
 
-    private static readonly Marshaller<Ticket> Tickets = new(
-        static (ticket, context) =>
+    private static readonly Marshaller<Ticket> ReplyIdMarshaller = new(
+        static (replyId, context) =>
         {
-            context.SetPayloadLength(ticket.CalculateSize());
-            Google.Protobuf.MessageExtensions.WriteTo(ticket, context.GetBufferWriter());
+            context.SetPayloadLength(replyId.CalculateSize());
+            Google.Protobuf.MessageExtensions.WriteTo(replyId, context.GetBufferWriter());
             context.Complete();
         },
         static context => Ticket.Parser.ParseFrom(context.PayloadAsReadOnlySequence()));
@@ -24,13 +24,13 @@ internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
         new(MethodType.DuplexStreaming, Service, "Ask", Chunk.Marshaller, Chunk.Marshaller);
 
     public static Method<Ticket, Chunk> Fetch { get; } =
-        new(MethodType.ServerStreaming, Service, "Fetch", Tickets, Chunk.Marshaller);
+        new(MethodType.ServerStreaming, Service, "Fetch", ReplyIdMarshaller, Chunk.Marshaller);
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BulkService> context)
     {
         context.AddDuplexStreamingMethod(
-            Ask, [], static (service, request, reply, call) => service.AskAsync(request, reply, call));
+            Ask, [], static (service, request, reply, call) => service.HandleCallAsync(request, reply, call));
         context.AddServerStreamingMethod(
-            Fetch, [], static (service, ticket, reply, call) => service.FetchAsync(ticket, reply, call));
+            Fetch, [], static (service, replyId, reply, call) => service.FetchAsync(replyId, reply, call));
     }
 }

@@ -22,10 +22,10 @@ internal sealed class Chunk(ReadOnlySequence<byte> data)
     /// The maximum number of data bytes in a chunk that this node sends. The data, the field header and gRPC's message
     /// prefix together fit in 64 KB.
     /// </summary>
-    public const int MaxData = MaxLength - 16;
+    public const int MaxDataLength = MaxLength - 16;
 
     private const byte DataTag = 0x0A;
-    private const int MaxHeader = 6;
+    private const int MaxHeaderLength = 6;
 
     private byte[]? _rented;
 
@@ -41,7 +41,7 @@ internal sealed class Chunk(ReadOnlySequence<byte> data)
 
     private static void Write(Chunk chunk, SerializationContext context)
     {
-        Span<byte> header = stackalloc byte[MaxHeader];
+        Span<byte> header = stackalloc byte[MaxHeaderLength];
         int length = WriteHeader(header, (uint)chunk.Data.Length);
         context.SetPayloadLength(length + (int)chunk.Data.Length);
         IBufferWriter<byte> writer = context.GetBufferWriter();

@@ -13,26 +13,26 @@ namespace Pinyon.Peering.Bulk;
 /// The caller reserves the message budget between the two steps. Nothing is read during that wait, so HTTP/2 flow
 /// control pauses the sender.
 /// </remarks>
-internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimits limits, int maxLength)
+internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, BulkCallTimeouts timeouts, int maxLength)
 {
     private Chunk _chunk = new(default);
-    private int _read = sizeof(uint); // The read offset in the current chunk.
+    private int _offset = sizeof(uint); // The read offset in the current chunk.
 
     /// <summary>The message's length in bytes, as announced in its first chunk.</summary>
     public int Length { get; private set; }
 
     /// <summary>The part of the message that arrived in the first chunk, which includes at least the header.</summary>
-    public ReadOnlySpan<byte> Start => _chunk.Data.FirstSpan[sizeof(uint)..];
+    public ReadOnlySpan<byte> FirstBytes => _chunk.Data.FirstSpan[sizeof(uint)..];
 
     /// <summary>Reads the first chunk and the message length that it announces.</summary>
     /// <exception cref="PeerException">
     /// The stream does not start with a message, or the message exceeds the size limit.
     /// </exception>
-    public async ValueTask BeginAsync()
+    public async ValueTask ReadFirstChunkAsync()
     {
-        if (!await chunks.MoveNext(limits.Token)) throw Broken("the stream contains no message");
+        if (!await chunks.MoveNext(timeouts.Token)) throw InvalidMessage("the stream contains no message");
         _chunk = chunks.Current;
-        if (_chunk.Data.Length <= sizeof(uint)) throw Broken("the first chunk contains no header");
+        if (_chunk.Data.Length <= sizeof(uint)) throw InvalidMessage("the first chunk contains no header");
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(_chunk.Data.FirstSpan);
         if (length > maxLength)
         {
@@ -52,15 +52,15 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
     /// <param name="value">A stream over the payload.</param>
     public bool TryBeginValue(out ReadOnlyMemory<byte> head, [NotNullWhen(true)] out IncomingValue? value)
     {
-        int length = MessageReader.LengthOfHead(Start);
-        bool isLong = length > 0 && length <= Start.Length && Length - length > PeerResult.LongestInMemory;
-        head = isLong ? Start[..length].ToArray() : default;
-        value = isLong ? new IncomingValue(this, Length - length) : null;
-        return isLong;
+        int length = MessageReader.GetPayloadOffset(FirstBytes);
+        bool isLarge = length > 0 && length <= FirstBytes.Length && Length - length > PeerResult.MaxInlineValueLength;
+        head = isLarge ? FirstBytes[..length].ToArray() : default;
+        value = isLarge ? new IncomingValue(this, Length - length) : null;
+        return isLarge;
     }
 
     /// <summary>Skips the header and metadata, so that the next read starts at the streamed value.</summary>
-    public void SkipHead(int length) => _read += length;
+    public void SkipHead(int length) => _offset += length;
 
     /// <summary>
     /// Copies the next bytes of the streamed value into <paramref name="destination"/>, receiving another chunk if
@@ -69,21 +69,21 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
     /// <exception cref="PeerException">The stream ended before the announced length.</exception>
     public async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
-        while (_read == _chunk.Data.Length)
+        while (_offset == _chunk.Data.Length)
         {
             _chunk.Release();
-            _read = 0;
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(limits.Token, cancellationToken);
-            limits.Pace();
-            if (!await chunks.MoveNext(either.Token)) throw Broken("the stream ended within a value");
-            limits.Rest();
+            _offset = 0;
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeouts.Token, cancellationToken);
+            timeouts.StartProgressTimeout();
+            if (!await chunks.MoveNext(linked.Token)) throw InvalidMessage("the stream ended within a value");
+            timeouts.StopProgressTimeout();
             _chunk = chunks.Current;
         }
 
-        ReadOnlyMemory<byte> next = _chunk.Data.First[_read..];
+        ReadOnlyMemory<byte> next = _chunk.Data.First[_offset..];
         next = next[..Math.Min(next.Length, destination.Length)];
         next.CopyTo(destination);
-        _read += next.Length;
+        _offset += next.Length;
         return next.Length;
     }
 
@@ -93,27 +93,27 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, CallLimi
     {
         // The array is not pooled, because the decoded keys and values are slices of it.
         byte[] message = GC.AllocateUninitializedArray<byte>(Length);
-        int count = Take(sizeof(uint), message);
-        limits.Pace();
-        for (int paced = count; await chunks.MoveNext(limits.Token);)
+        int count = ConsumeChunk(sizeof(uint), message);
+        timeouts.StartProgressTimeout();
+        for (int lastProgress = count; await chunks.MoveNext(timeouts.Token);)
         {
             _chunk = chunks.Current;
-            count += Take(0, message.AsSpan(count));
-            if (count - paced < CallLimits.Step) continue;
-            limits.Pace();
-            paced = count;
+            count += ConsumeChunk(0, message.AsSpan(count));
+            if (count - lastProgress < BulkCallTimeouts.MinProgressBytes) continue;
+            timeouts.StartProgressTimeout();
+            lastProgress = count;
         }
 
-        limits.Rest();
-        return count == Length ? message : throw Broken("the stream ended within a message");
+        timeouts.StopProgressTimeout();
+        return count == Length ? message : throw InvalidMessage("the stream ended within a message");
     }
 
-    private static PeerException Broken(string reason) => new(PeerFailure.Broken, reason);
+    private static PeerException InvalidMessage(string reason) => new(PeerFailure.InvalidMessage, reason);
 
-    private int Take(int start, Span<byte> destination)
+    private int ConsumeChunk(int start, Span<byte> destination)
     {
         ReadOnlySpan<byte> data = _chunk.Data.FirstSpan[start..];
-        if (data.Length > destination.Length) throw Broken("the message has more bytes than were announced");
+        if (data.Length > destination.Length) throw InvalidMessage("the message has more bytes than were announced");
         data.CopyTo(destination);
         _chunk.Release();
         return data.Length;

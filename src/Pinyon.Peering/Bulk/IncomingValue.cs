@@ -10,34 +10,34 @@ namespace Pinyon.Peering.Bulk;
 /// <param name="length">The value's length in bytes.</param>
 internal sealed class IncomingValue(IncomingMessage message, int length) : ValueStream(length)
 {
-    private Action? _closed;
-    private BudgetShare _window = BudgetShare.None;
-    private CallLimits? _limits;
+    private Action? _releaseCall;
+    private BudgetReservation _window = BudgetReservation.None;
+    private BulkCallTimeouts? _timeouts;
 
     /// <summary>
     /// Converts a read error into the <see cref="PeerException"/> that is thrown to the stream's reader. If null,
     /// errors are rethrown unchanged.
     /// </summary>
-    public Func<Exception, PeerException>? Fault { get; set; }
+    public Func<Exception, PeerException>? TranslateException { get; set; }
 
     /// <summary>
     /// Takes ownership of the gRPC call that delivers the value, so that the call stays open until this stream is
     /// disposed.
     /// </summary>
     /// <param name="call">The gRPC call, which is disposed with this stream.</param>
-    /// <param name="limits">The call's timeouts, which are disposed with this stream.</param>
+    /// <param name="timeouts">The call's timeouts, which are disposed with this stream.</param>
     /// <param name="window">The message budget reserved for unread chunks, which is released with this stream.</param>
-    public void Own(IDisposable call, CallLimits limits, BudgetShare window)
+    public void TakeOwnership(IDisposable call, BulkCallTimeouts timeouts, BudgetReservation window)
     {
-        _limits = limits;
+        _timeouts = timeouts;
         _window = window;
-        _closed = () =>
+        _releaseCall = () =>
         {
             call.Dispose();
-            limits.Dispose();
+            timeouts.Dispose();
             window.Dispose();
         };
-        AwaitReader();
+        MarkWaitingForReader();
     }
 
     protected override async ValueTask<int> ReadNextAsync(
@@ -45,37 +45,37 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
     {
         try
         {
-            _window.MoveOn();
+            _window.MarkProgressing();
             int count = await message.ReadNextAsync(destination, cancellationToken);
-            AwaitReader();
+            MarkWaitingForReader();
             return count;
         }
-        catch (Exception fault)
+        catch (Exception exception)
         {
             cancellationToken.ThrowIfCancellationRequested(); // gRPC reports cancellation with its own exception type.
-            if (Fault is null) throw;
-            throw Fault(fault);
+            if (TranslateException is null) throw;
+            throw TranslateException(exception);
         }
     }
 
-    private void AwaitReader()
+    private void MarkWaitingForReader()
     {
-        if (_limits is not null) _window.StandStill(GiveUp);
+        if (_timeouts is not null) _window.MarkStalled(AbortStalled);
     }
 
     /// <summary>
     /// Aborts the call because the reader has stalled while other messages wait for the budget. The reader's next read
     /// fails.
     /// </summary>
-    private void GiveUp()
+    private void AbortStalled()
     {
-        _limits!.GiveUp();
-        Interlocked.Exchange(ref _closed, null)?.Invoke();
+        _timeouts!.AbortStalled();
+        Interlocked.Exchange(ref _releaseCall, null)?.Invoke();
     }
 
     protected override void Dispose(bool disposing)
     {
-        Interlocked.Exchange(ref _closed, null)?.Invoke();
+        Interlocked.Exchange(ref _releaseCall, null)?.Invoke();
         base.Dispose(disposing);
     }
 }

@@ -15,26 +15,26 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
     /// The size in bytes of the largest buffer that is rented from the shared array pool. Larger buffers are allocated
     /// normally, because the pool would retain many of them (see decision record 6).
     /// </summary>
-    private const int LargestPooled = 128 << 10;
+    private const int MaxPooledLength = 128 << 10;
 
     /// <summary>
     /// The number of bytes after which the progress timeout applies to sending. A receiver that is still waiting for
     /// its message budget accepts only its 1 MB flow-control window plus socket buffers, so a receiver that has
     /// accepted more has started reading.
     /// </summary>
-    private const int MaxUnread = 2 << 20;
+    private const int MaxUnreadBytes = 2 << 20;
 
     /// <summary>
     /// The number of chunks after which the sender yields its thread. Flow control normally forces such pauses. After
     /// the receiver cancels the call, however, writes are discarded without blocking, and the cancellation itself needs
     /// a free thread.
     /// </summary>
-    private const int PiecesAtOnce = 4;
+    private const int ChunksPerYield = 4;
 
     /// <summary>
     /// Write options that buffer the last chunk, so that it is sent together with the end of the stream.
     /// </summary>
-    private static readonly WriteOptions LastPiece = new(WriteFlags.BufferHint);
+    private static readonly WriteOptions LastChunkOptions = new(WriteFlags.BufferHint);
 
     private byte[] _bytes = [];
     private int _end = sizeof(uint);
@@ -54,18 +54,18 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
     /// Sends the buffered message in chunks, followed by the contents of <paramref name="value"/> if it is not null.
     /// </summary>
     /// <exception cref="PeerException">The message and the value together exceed the size limit.</exception>
-    public async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ValueStream? value, CallLimits limits)
+    public async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ValueStream? value, BulkCallTimeouts timeouts)
     {
         _length = _end + (value?.Length ?? 0);
         ThrowIfTooLong(_length - sizeof(uint), maxLength);
         BinaryPrimitives.WriteUInt32LittleEndian(_bytes, (uint)(_length - sizeof(uint)));
-        for (int at = 0; at < _end; at += Chunk.MaxData)
+        for (int offset = 0; offset < _end; offset += Chunk.MaxDataLength)
         {
-            await SendAsync(chunks, _bytes.AsMemory(at, Math.Min(_end - at, Chunk.MaxData)), limits);
+            await SendAsync(chunks, _bytes.AsMemory(offset, Math.Min(_end - offset, Chunk.MaxDataLength)), timeouts);
         }
 
-        if (value is not null) await SendValueAsync(chunks, value, limits);
-        limits.Rest();
+        if (value is not null) await SendValueAsync(chunks, value, timeouts);
+        timeouts.StopProgressTimeout();
     }
 
     public void Advance(int count) => _end += count;
@@ -76,7 +76,7 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
         int needed = _end + Math.Max(sizeHint, 1);
         if (needed > _bytes.Length)
         {
-            byte[] larger = needed <= LargestPooled
+            byte[] larger = needed <= MaxPooledLength
                 ? ArrayPool<byte>.Shared.Rent(needed)
                 : GC.AllocateUninitializedArray<byte>(needed);
             _bytes.AsSpan(0, Math.Min(_end, _bytes.Length)).CopyTo(larger);
@@ -93,33 +93,33 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
     {
         byte[] bytes = _bytes;
         _bytes = [];
-        if (bytes.Length is > 0 and <= LargestPooled) ArrayPool<byte>.Shared.Return(bytes);
+        if (bytes.Length is > 0 and <= MaxPooledLength) ArrayPool<byte>.Shared.Return(bytes);
     }
 
-    private async Task SendValueAsync(IAsyncStreamWriter<Chunk> chunks, ValueStream value, CallLimits limits)
+    private async Task SendValueAsync(IAsyncStreamWriter<Chunk> chunks, ValueStream value, BulkCallTimeouts timeouts)
     {
-        byte[] piece = ArrayPool<byte>.Shared.Rent(Chunk.MaxData);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(Chunk.MaxDataLength);
         try
         {
-            for (int pieces = 1; _sent < _length; pieces++)
+            for (int chunkCount = 1; _sent < _length; chunkCount++)
             {
-                int count = (int)Math.Min(_length - _sent, Chunk.MaxData);
-                await value.FillAsync(piece.AsMemory(0, count), limits.Token);
-                await SendAsync(chunks, piece.AsMemory(0, count), limits);
-                if (pieces % PiecesAtOnce == 0) await Task.Yield();
+                int count = (int)Math.Min(_length - _sent, Chunk.MaxDataLength);
+                await value.FillAsync(buffer.AsMemory(0, count), timeouts.Token);
+                await SendAsync(chunks, buffer.AsMemory(0, count), timeouts);
+                if (chunkCount % ChunksPerYield == 0) await Task.Yield();
             }
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(piece);
+            ArrayPool<byte>.Shared.Return(buffer);
         }
     }
 
-    private async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ReadOnlyMemory<byte> piece, CallLimits limits)
+    private async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ReadOnlyMemory<byte> buffer, BulkCallTimeouts timeouts)
     {
-        if (_sent > MaxUnread) limits.Pace();
-        _sent += piece.Length;
-        if (_sent == _length) chunks.WriteOptions = LastPiece;
-        await chunks.WriteAsync(new Chunk(new ReadOnlySequence<byte>(piece)), limits.Token);
+        if (_sent > MaxUnreadBytes) timeouts.StartProgressTimeout();
+        _sent += buffer.Length;
+        if (_sent == _length) chunks.WriteOptions = LastChunkOptions;
+        await chunks.WriteAsync(new Chunk(new ReadOnlySequence<byte>(buffer)), timeouts.Token);
     }
 }

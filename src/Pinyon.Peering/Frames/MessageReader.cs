@@ -9,7 +9,7 @@ namespace Pinyon.Peering.Frames;
 /// copying.
 /// </summary>
 /// <remarks>
-/// Reading past the end returns zero or empty values and sets <see cref="IsBroken"/> permanently, so the caller can
+/// Reading past the end returns zero or empty values and sets <see cref="IsMalformed"/> permanently, so the caller can
 /// read many fields and check once. All numbers are little-endian.
 /// </remarks>
 internal ref struct MessageReader
@@ -18,38 +18,38 @@ internal ref struct MessageReader
     //   header length u16 | header … | metadata length u32 | metadata … | payload …
     private readonly ReadOnlyMemory<byte> _message;
     private readonly ReadOnlySpan<byte> _bytes;
-    private readonly int _end;
-    private ValueStream? _rest;
-    private int _at;
-    private int _payload;
+    private readonly int _metadataEnd;
+    private ValueStream? _streamedPayload;
+    private int _position;
+    private int _payloadPosition;
 
     /// <summary>
     /// Copies the message's header into <paramref name="header"/> and positions the reader at the start of the
     /// metadata.
     /// </summary>
     /// <param name="message">The message, which must not be modified afterwards.</param>
-    /// <param name="rest">
+    /// <param name="streamedPayload">
     /// The payload if it is a single streamed value that is not part of <paramref name="message"/>; otherwise null.
     /// </param>
     /// <param name="header">
     /// A zeroed buffer with the header size of this protocol version. A shorter header from an older sender leaves the
     /// trailing bytes zero, and extra bytes from a newer sender are skipped.
     /// </param>
-    public MessageReader(ReadOnlyMemory<byte> message, ValueStream? rest, scoped Span<byte> header)
+    public MessageReader(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, scoped Span<byte> header)
     {
-        _rest = rest;
+        _streamedPayload = streamedPayload;
         _message = message;
         _bytes = message.Span;
-        _end = _bytes.Length;
-        int sent = ReadUInt16();
-        int start = Take(sent);
-        _bytes.Slice(start, IsBroken ? 0 : Math.Min(sent, header.Length)).CopyTo(header);
-        HasHeader = sent > 0;
-        int meta = (int)ReadUInt32();
-        start = Take(meta);
-        _payload = _at;
-        _end = _at;
-        _at = start;
+        _metadataEnd = _bytes.Length;
+        int headerLength = ReadUInt16();
+        int start = Advance(headerLength);
+        _bytes.Slice(start, IsMalformed ? 0 : Math.Min(headerLength, header.Length)).CopyTo(header);
+        HasHeader = headerLength > 0;
+        int metadataLength = (int)ReadUInt32();
+        start = Advance(metadataLength);
+        _payloadPosition = _position;
+        _metadataEnd = _position;
+        _position = start;
     }
 
     /// <summary>
@@ -60,7 +60,7 @@ internal ref struct MessageReader
     /// <returns>
     /// The length, or zero if <paramref name="start"/> is too short to determine it or the length is invalid.
     /// </returns>
-    public static int LengthOfHead(ReadOnlySpan<byte> start)
+    public static int GetPayloadOffset(ReadOnlySpan<byte> start)
     {
         if (start.Length < sizeof(ushort)) return 0;
         int header = sizeof(ushort) + BinaryPrimitives.ReadUInt16LittleEndian(start);
@@ -70,36 +70,36 @@ internal ref struct MessageReader
     }
 
     /// <summary>Whether the reader has encountered a truncated field or invalid UTF-8.</summary>
-    public bool IsBroken { get; private set; }
+    public bool IsMalformed { get; private set; }
 
     /// <summary>Whether the message's header is non-empty.</summary>
     public bool HasHeader { get; }
 
     /// <summary>Whether the whole message has been read, with no errors and no bytes left over.</summary>
-    public readonly bool IsWhole => !IsBroken && _at == _end && _payload == _bytes.Length && _rest is null;
+    public readonly bool IsFullyRead => !IsMalformed && _position == _metadataEnd && _payloadPosition == _bytes.Length && _streamedPayload is null;
 
     public byte ReadByte()
     {
-        int start = Take(sizeof(byte));
-        return IsBroken ? (byte)0 : _bytes[start];
+        int start = Advance(sizeof(byte));
+        return IsMalformed ? (byte)0 : _bytes[start];
     }
 
     public ushort ReadUInt16()
     {
-        int start = Take(sizeof(ushort));
-        return IsBroken ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(_bytes[start..]);
+        int start = Advance(sizeof(ushort));
+        return IsMalformed ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(_bytes[start..]);
     }
 
     public uint ReadUInt32()
     {
-        int start = Take(sizeof(uint));
-        return IsBroken ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(_bytes[start..]);
+        int start = Advance(sizeof(uint));
+        return IsMalformed ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(_bytes[start..]);
     }
 
     public ulong ReadUInt64()
     {
-        int start = Take(sizeof(ulong));
-        return IsBroken ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(_bytes[start..]);
+        int start = Advance(sizeof(ulong));
+        return IsMalformed ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(_bytes[start..]);
     }
 
     /// <summary>
@@ -111,8 +111,8 @@ internal ref struct MessageReader
     /// <summary>Reads <paramref name="length"/> bytes of metadata and returns them as a slice of the message.</summary>
     public ReadOnlyMemory<byte> ReadBytes(int length)
     {
-        int start = Take(length);
-        return IsBroken ? default : _message.Slice(start, length);
+        int start = Advance(length);
+        return IsMalformed ? default : _message.Slice(start, length);
     }
 
     /// <summary>Reads a value's length from the metadata and returns the corresponding slice of the payload.</summary>
@@ -122,18 +122,18 @@ internal ref struct MessageReader
     public ReadOnlyMemory<byte> ReadValue(out ValueStream? stream)
     {
         int length = (int)ReadUInt32();
-        stream = _rest?.Length == length ? _rest : null;
+        stream = _streamedPayload?.Length == length ? _streamedPayload : null;
         if (stream is not null)
         {
-            _rest = null;
+            _streamedPayload = null;
             return default;
         }
 
-        if ((uint)length > (uint)(_bytes.Length - _payload)) Break();
-        if (IsBroken) return default;
+        if ((uint)length > (uint)(_bytes.Length - _payloadPosition)) MarkMalformed();
+        if (IsMalformed) return default;
 
-        int start = _payload;
-        _payload += length;
+        int start = _payloadPosition;
+        _payloadPosition += length;
         return _message.Slice(start, length);
     }
 
@@ -144,9 +144,9 @@ internal ref struct MessageReader
     public string ReadName()
     {
         int length = ReadUInt16();
-        int start = Take(length);
-        string? name = IsBroken ? null : RecentNames.Find(_bytes.Slice(start, length));
-        if (name is null) Break();
+        int start = Advance(length);
+        string? name = IsMalformed ? null : NameCache.GetOrDecode(_bytes.Slice(start, length));
+        if (name is null) MarkMalformed();
         return name ?? "";
     }
 
@@ -156,46 +156,46 @@ internal ref struct MessageReader
     public string ReadText()
     {
         int length = ReadUInt16();
-        int start = Take(length);
-        if (IsBroken || length == 0) return "";
+        int start = Advance(length);
+        if (IsMalformed || length == 0) return "";
 
         ReadOnlySpan<byte> text = _bytes.Slice(start, length);
         if (Utf8.IsValid(text)) return Encoding.UTF8.GetString(text);
 
-        Break();
+        MarkMalformed();
         return "";
     }
 
     /// <summary>
     /// Reads an element count and validates it, so that the caller can safely allocate an array of that size.
     /// </summary>
-    /// <param name="most">The maximum permitted count.</param>
-    /// <param name="smallest">
+    /// <param name="maxCount">The maximum permitted count.</param>
+    /// <param name="minElementSize">
     /// The minimum encoded size of one element in bytes. A count that cannot fit in the remaining bytes is rejected.
     /// </param>
     /// <param name="count">The count, or zero if it is invalid.</param>
-    public WireFault ReadCount(int most, int smallest, out int count)
+    public ProtocolError ReadCount(int maxCount, int minElementSize, out int count)
     {
         uint announced = ReadUInt32();
         count = 0;
-        if (announced > (uint)most) return WireFault.TooManyItems;
-        if (IsBroken || announced * (long)smallest > _end - _at) return WireFault.Malformed;
+        if (announced > (uint)maxCount) return ProtocolError.TooManyItems;
+        if (IsMalformed || announced * (long)minElementSize > _metadataEnd - _position) return ProtocolError.Malformed;
 
         count = (int)announced;
-        return WireFault.None;
+        return ProtocolError.None;
     }
 
-    private int Take(int length)
+    private int Advance(int length)
     {
-        if ((uint)length > (uint)(_end - _at)) Break();
-        int start = _at;
-        _at += IsBroken ? 0 : length;
+        if ((uint)length > (uint)(_metadataEnd - _position)) MarkMalformed();
+        int start = _position;
+        _position += IsMalformed ? 0 : length;
         return start;
     }
 
-    private void Break()
+    private void MarkMalformed()
     {
-        IsBroken = true;
-        _at = _end;
+        IsMalformed = true;
+        _position = _metadataEnd;
     }
 }

@@ -8,7 +8,7 @@ namespace Pinyon.Peering.Frames;
 /// <remarks>
 /// Decoding validates all network input, so that the rest of the node can trust a decoded request. Versions and clocks
 /// are the exception, because validating them requires the node's own clock. Invalid input produces a
-/// <see cref="WireFault"/>, never an exception.
+/// <see cref="ProtocolError"/>, never an exception.
 /// </remarks>
 internal static class RequestCodec
 {
@@ -27,20 +27,20 @@ internal static class RequestCodec
     /// <summary>The maximum length of a group name or member name, in characters.</summary>
     private const int MaxNameLength = 255;
 
-    private const int RingAt = 2;
-    private const int ClockAt = RingAt + sizeof(ulong);
-    private const int NotAfterAt = ClockAt + sizeof(ulong);
-    private const int WaitAt = NotAfterAt + sizeof(ulong);
-    private const int StandInAt = WaitAt + sizeof(uint);
-    private const int HeaderLength = StandInAt + sizeof(byte);
+    private const int RingChecksumOffset = 2;
+    private const int ClockOffset = RingChecksumOffset + sizeof(ulong);
+    private const int NotAfterOffset = ClockOffset + sizeof(ulong);
+    private const int WaitOffset = NotAfterOffset + sizeof(ulong);
+    private const int FallbackRankOffset = WaitOffset + sizeof(uint);
+    private const int HeaderLength = FallbackRankOffset + sizeof(byte);
 
     [Flags]
-    private enum Marks : byte
+    private enum HeaderFlags : byte
     {
         None = 0,
         Final = 1,
-        AsksLease = 2,
-        All = Final | AsksLease,
+        RequestsLease = 2,
+        All = Final | RequestsLease,
     }
 
     /// <summary>
@@ -50,38 +50,38 @@ internal static class RequestCodec
     public static void Write(PeerRequest request, IBufferWriter<byte> writer)
     {
         PeerHeader header = request.Header;
-        string trace = header.Trace ?? "";
-        PeerItem only = default;
-        ReadOnlySpan<PeerItem> items = MessageWriter.ElementsOf(request.Items, ref only);
-        long meta = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.Holder)
+        string trace = header.TraceParent ?? "";
+        PeerItem single = default;
+        ReadOnlySpan<PeerItem> items = MessageWriter.AsSpan(request.Items, ref single);
+        long metadataLength = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.LeaseHolder)
             + MessageWriter.SizeOf(trace) + sizeof(uint);
-        long payload = 0;
+        long payloadLength = 0;
         foreach (ref readonly PeerItem item in items)
         {
-            meta += RequestItems.SizeOf(item);
-            payload += item.Value.Length;
+            metadataLength += ItemCodec.SizeOf(item);
+            payloadLength += item.Value.Length;
         }
 
-        var message = new MessageWriter(writer, HeaderLength, meta, payload);
+        var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength);
         message.Write((byte)request.Operation);
-        message.Write((byte)MarksOf(header));
-        message.Write(header.Ring);
+        message.Write((byte)FlagsOf(header));
+        message.Write(header.RingChecksum);
         message.Write(header.Clock);
         message.Write(header.NotAfter);
-        message.Write((uint)Math.Min(header.Wait, uint.MaxValue));
-        message.Write((byte)header.StandIn);
-        message.Write((uint)meta);
+        message.Write((uint)Math.Min(header.WaitMilliseconds, uint.MaxValue));
+        message.Write((byte)header.FallbackRank);
+        message.Write((uint)metadataLength);
         message.Write(request.Group);
-        message.Write(header.Holder);
+        message.Write(header.LeaseHolder);
         message.Write(trace);
         message.Write((uint)items.Length);
-        foreach (ref readonly PeerItem item in items) RequestItems.Write(item, ref message);
-        if (payload > 0)
+        foreach (ref readonly PeerItem item in items) ItemCodec.Write(item, ref message);
+        if (payloadLength > 0)
         {
             foreach (ref readonly PeerItem item in items) message.Write(item.Value.Span);
         }
 
-        message.End();
+        message.Commit();
     }
 
     /// <summary>
@@ -99,54 +99,54 @@ internal static class RequestCodec
     /// Decodes and validates a request received from the network. The request's keys and values are slices of
     /// <paramref name="message"/>.
     /// </summary>
-    public static WireFault Read(ReadOnlyMemory<byte> message, out PeerRequest? request) =>
-        Read(message, rest: null, out request);
+    public static ProtocolError Read(ReadOnlyMemory<byte> message, out PeerRequest? request) =>
+        Read(message, streamedPayload: null, out request);
 
     /// <summary>Decodes and validates a request whose payload may still be arriving as a stream.</summary>
     /// <param name="message">
-    /// The request's header and metadata, followed by its payload if <paramref name="rest"/> is null.
+    /// The request's header and metadata, followed by its payload if <paramref name="streamedPayload"/> is null.
     /// </param>
-    /// <param name="rest">The streamed payload, which must be the value of the request's only item, or null.</param>
+    /// <param name="streamedPayload">The streamed payload, which must be the value of the request's only item, or null.</param>
     /// <param name="request">The decoded request, or null if the message is invalid.</param>
-    public static WireFault Read(ReadOnlyMemory<byte> message, ValueStream? rest, out PeerRequest? request)
+    public static ProtocolError Read(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
     {
         request = null;
         Span<byte> fields = stackalloc byte[HeaderLength];
         fields.Clear();
-        var reader = new MessageReader(message, rest, fields);
+        var reader = new MessageReader(message, streamedPayload, fields);
         var operation = (PeerOperation)fields[0];
-        if (reader.IsBroken) return WireFault.Malformed;
-        if (!reader.HasHeader) return WireFault.NoHeader;
-        if (!Enum.IsDefined(operation) || !Marks.All.HasFlag((Marks)fields[1])) return WireFault.Unsupported;
+        if (reader.IsMalformed) return ProtocolError.Malformed;
+        if (!reader.HasHeader) return ProtocolError.NoHeader;
+        if (!Enum.IsDefined(operation) || !HeaderFlags.All.HasFlag((HeaderFlags)fields[1])) return ProtocolError.Unsupported;
 
         string group = reader.ReadName();
-        PeerHeader header = ReadHeader(fields) with { Holder = reader.ReadName(), Trace = ReadTrace(ref reader) };
-        if (reader.IsBroken) return WireFault.Malformed;
-        if (group.Length is 0 or > MaxNameLength) return WireFault.BadGroup;
-        if (header.Holder.Length > MaxNameLength) return WireFault.BadHolder;
+        PeerHeader header = ReadHeader(fields) with { LeaseHolder = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
+        if (reader.IsMalformed) return ProtocolError.Malformed;
+        if (group.Length is 0 or > MaxNameLength) return ProtocolError.BadGroup;
+        if (header.LeaseHolder.Length > MaxNameLength) return ProtocolError.BadLeaseHolder;
 
-        WireFault fault = ReadItems(operation, ref reader, out PeerItem[] items);
-        if (rest is not null && items.Length != 1) return WireFault.Malformed;
-        if (fault is WireFault.None) request = new PeerRequest(operation, group, header, items);
-        return fault;
+        ProtocolError error = ReadItems(operation, ref reader, out PeerItem[] items);
+        if (streamedPayload is not null && items.Length != 1) return ProtocolError.Malformed;
+        if (error is ProtocolError.None) request = new PeerRequest(operation, group, header, items);
+        return error;
     }
 
-    private static Marks MarksOf(in PeerHeader header) =>
-        (header.Final ? Marks.Final : Marks.None)
-        | (header.AsksLease ? Marks.AsksLease : Marks.None);
+    private static HeaderFlags FlagsOf(in PeerHeader header) =>
+        (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
+        | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None);
 
     private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
     {
-        var marks = (Marks)fields[1];
+        var flags = (HeaderFlags)fields[1];
         return new PeerHeader(
-            BinaryPrimitives.ReadUInt64LittleEndian(fields[RingAt..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(fields[ClockAt..]),
-            Final: marks.HasFlag(Marks.Final),
-            BinaryPrimitives.ReadUInt64LittleEndian(fields[NotAfterAt..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(fields[WaitAt..]))
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[RingChecksumOffset..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[ClockOffset..]),
+            IsFinal: flags.HasFlag(HeaderFlags.Final),
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[NotAfterOffset..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(fields[WaitOffset..]))
         {
-            AsksLease = marks.HasFlag(Marks.AsksLease),
-            StandIn = fields[StandInAt],
+            RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
+            FallbackRank = fields[FallbackRankOffset],
         };
     }
 
@@ -156,27 +156,27 @@ internal static class RequestCodec
         return trace.Length > 0 ? trace : null;
     }
 
-    private static WireFault ReadItems(PeerOperation operation, ref MessageReader reader, out PeerItem[] items)
+    private static ProtocolError ReadItems(PeerOperation operation, ref MessageReader reader, out PeerItem[] items)
     {
-        int most = operation switch
+        int maxItems = operation switch
         {
-            PeerOperation.Claim or PeerOperation.Extend or PeerOperation.Release or PeerOperation.Deliver => 1,
-            PeerOperation.Renew => 0,
-            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.Take
-                or PeerOperation.Give or PeerOperation.Publish => 1,
+            PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
+            PeerOperation.RenewReadLease => 0,
+            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
+                or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,
             _ => MaxItems,
         };
         items = [];
-        WireFault fault = reader.ReadCount(most, RequestItems.SmallestSize, out int count);
-        if (fault is not WireFault.None) return fault;
-        if (count == 0 && operation is not (PeerOperation.Revoke or PeerOperation.Renew)) return WireFault.NoItems;
+        ProtocolError error = reader.ReadCount(maxItems, ItemCodec.MinSize, out int count);
+        if (error is not ProtocolError.None) return error;
+        if (count == 0 && operation is not (PeerOperation.Invalidate or PeerOperation.RenewReadLease)) return ProtocolError.NoItems;
 
         items = count == 0 ? [] : new PeerItem[count];
-        for (int i = 0; i < items.Length && fault is WireFault.None; i++)
+        for (int i = 0; i < items.Length && error is ProtocolError.None; i++)
         {
-            fault = RequestItems.Read(operation, ref reader, out items[i]);
+            error = ItemCodec.Read(operation, ref reader, out items[i]);
         }
 
-        return fault is WireFault.None && !reader.IsWhole ? WireFault.Malformed : fault;
+        return error is ProtocolError.None && !reader.IsFullyRead ? ProtocolError.Malformed : error;
     }
 }

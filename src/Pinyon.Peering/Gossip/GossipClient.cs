@@ -16,20 +16,20 @@ namespace Pinyon.Peering.Gossip;
 /// one-minute network partition, TCP may wait another minute before it retransmits on an old connection.
 /// </remarks>
 /// <param name="options">Provides the TLS identity and the clock.</param>
-/// <param name="find">Returns the existing client for a member, or null if there is none.</param>
-internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer?> find) : IGossipTransport
+/// <param name="findPeer">Returns the existing client for a member, or null if there is none.</param>
+internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer?> findPeer) : IGossipTransport
 {
     /// <summary>
     /// The maximum number of messages that are sent concurrently over new connections. Further messages are dropped,
     /// which gossip tolerates. The limit is needed because a sender can name arbitrary reply addresses.
     /// </summary>
-    public const int MaxSends = 64;
+    public const int MaxConcurrentSends = 64;
 
     /// <summary>
     /// The limit on concurrent sends at which messages to unknown members are dropped, which reserves the rest of
-    /// <see cref="MaxSends"/> for members and seeds.
+    /// <see cref="MaxConcurrentSends"/> for members and seeds.
     /// </summary>
-    public const int MaxToStrangers = MaxSends / 2;
+    public const int MaxSendsToUnknownMembers = MaxConcurrentSends / 2;
 
     /// <summary>
     /// The maximum number of IP addresses that receive a message when a seed's host name resolves to several, as a
@@ -41,42 +41,42 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     /// The timeout for sending one gossip message. A later delivery would be useless, because the sender has by then
     /// counted the recipient as unresponsive.
     /// </summary>
-    private static readonly TimeSpan SendTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SendTimeout = TimeSpan.FromSeconds(1);
 
     private int _sends;
 
     public async Task SendAsync(
-        GossipPeer to, ReadOnlyMemory<byte> message, bool afresh, CancellationToken cancellationToken)
+        GossipPeer to, ReadOnlyMemory<byte> message, bool useNewConnection, CancellationToken cancellationToken)
     {
-        Peer? member = find(to);
-        if (!afresh && member is not null)
+        Peer? member = findPeer(to);
+        if (!useNewConnection && member is not null)
         {
-            member.Tell(message);
+            member.SendGossip(message);
             return;
         }
 
-        using var limit = new CancellationTokenSource(SendTime, options.TimeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
+        using var timeout = new CancellationTokenSource(SendTimeout, options.TimeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         bool isSeed = to.Name.Length == 0;
         if (!isSeed || IPAddress.TryParse(to.Address.Host, out _))
         {
-            int places = isSeed || member is not null ? MaxSends : MaxToStrangers;
-            await SendAsync(to, to.Address.Host, message, places, either.Token);
+            int maxSends = isSeed || member is not null ? MaxConcurrentSends : MaxSendsToUnknownMembers;
+            await SendAsync(to, to.Address.Host, message, maxSends, linked.Token);
             return;
         }
 
         // The recipient is a seed given by host name. Resolve the name every time, because its addresses can change.
-        IPAddress[] addresses = await Dns.GetHostAddressesAsync(to.Address.Host, either.Token);
+        IPAddress[] addresses = await Dns.GetHostAddressesAsync(to.Address.Host, linked.Token);
         await Task.WhenAll(addresses.Take(MaxAddresses).Select(
-            address => SendAsync(to, address.ToString(), message, MaxSends, either.Token)));
+            address => SendAsync(to, address.ToString(), message, MaxConcurrentSends, linked.Token)));
     }
 
     private async Task SendAsync(
-        GossipPeer to, string host, ReadOnlyMemory<byte> message, int places, CancellationToken cancellationToken)
+        GossipPeer recipient, string host, ReadOnlyMemory<byte> message, int maxSends, CancellationToken cancellationToken)
     {
         try
         {
-            if (Interlocked.Increment(ref _sends) <= places) await TellAsync(to, host, message, cancellationToken);
+            if (Interlocked.Increment(ref _sends) <= maxSends) await SendOnNewConnectionAsync(recipient, host, message, cancellationToken);
         }
         finally
         {
@@ -84,14 +84,14 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
         }
     }
 
-    private async Task TellAsync(
-        GossipPeer to, string host, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    private async Task SendOnNewConnectionAsync(
+        GossipPeer recipient, string host, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
-        string? name = to.Name.Length > 0 ? to.Name : null;
-        await using Stream lane = await PeerSocket.ConnectAsync(
-            new HostPort(host, to.Address.Port), options.Identity, name, PeerProtocols.Lane, cancellationToken);
-        await lane.WriteAsync(WithPing(message), cancellationToken);
-        if (!await HasPongAsync(lane, cancellationToken))
+        string? name = recipient.Name.Length > 0 ? recipient.Name : null;
+        await using Stream connection = await PeerSocket.ConnectAsync(
+            new HostPort(host, recipient.Address.Port), options.Identity, name, PeerProtocols.PeerConnection, cancellationToken);
+        await connection.WriteAsync(EncodeWithHelloAndPing(message), cancellationToken);
+        if (!await WaitForPongAsync(connection, cancellationToken))
         {
             throw new IOException("The connection closed before the gossip message was acknowledged.");
         }
@@ -101,33 +101,33 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     /// Builds everything that is sent on a single-use connection: a hello, the gossip message and a ping. The pong
     /// confirms that the recipient has read the message.
     /// </summary>
-    private static byte[] WithPing(ReadOnlyMemory<byte> message)
+    private static byte[] EncodeWithHelloAndPing(ReadOnlyMemory<byte> message)
     {
-        byte[] hello = new LaneHello(PeerHello.Unknown).ToBytes();
-        byte[] bytes = new byte[hello.Length + message.Length + (2 * LaneFrame.HeaderLength)];
+        byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
+        byte[] bytes = new byte[hello.Length + message.Length + (2 * FrameHeader.HeaderLength)];
         hello.CopyTo(bytes, 0);
-        new LaneFrame((uint)message.Length, 0, LaneKind.Gossip).Write(bytes.AsSpan(hello.Length));
-        message.CopyTo(bytes.AsMemory(hello.Length + LaneFrame.HeaderLength));
-        new LaneFrame(0, 0, LaneKind.Ping).Write(bytes.AsSpan(bytes.Length - LaneFrame.HeaderLength));
+        new FrameHeader((uint)message.Length, 0, FrameType.Gossip).Write(bytes.AsSpan(hello.Length));
+        message.CopyTo(bytes.AsMemory(hello.Length + FrameHeader.HeaderLength));
+        new FrameHeader(0, 0, FrameType.Ping).Write(bytes.AsSpan(bytes.Length - FrameHeader.HeaderLength));
         return bytes;
     }
 
-    private static async Task<bool> HasPongAsync(Stream lane, CancellationToken cancellationToken)
+    private static async Task<bool> WaitForPongAsync(Stream connection, CancellationToken cancellationToken)
     {
-        var input = new LaneInput();
-        LaneRead hello = LaneRead.More;
-        while (await lane.ReadAsync(input.Free, cancellationToken) is > 0 and var count)
+        var reader = new FrameReader();
+        FrameReadStatus hello = FrameReadStatus.NeedMoreData;
+        while (await connection.ReadAsync(reader.ReceiveBuffer, cancellationToken) is > 0 and var count)
         {
-            input.Advance(count);
-            if (hello is LaneRead.More) hello = input.ReadHello(out _);
-            LaneRead read = hello;
-            while (read is LaneRead.Complete)
+            reader.Advance(count);
+            if (hello is FrameReadStatus.NeedMoreData) hello = reader.ReadHello(out _);
+            FrameReadStatus read = hello;
+            while (read is FrameReadStatus.Complete)
             {
-                read = input.Read(out LaneFrame frame, out _);
-                if (read is LaneRead.Complete && frame.Kind is LaneKind.Pong) return true;
+                read = reader.Read(out FrameHeader frame, out _);
+                if (read is FrameReadStatus.Complete && frame.Type is FrameType.Pong) return true;
             }
 
-            if (read is LaneRead.Invalid) return false;
+            if (read is FrameReadStatus.Invalid) return false;
         }
 
         return false;

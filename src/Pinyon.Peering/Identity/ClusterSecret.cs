@@ -60,7 +60,7 @@ internal sealed class ClusterSecret
     /// </summary>
     /// <param name="name">The member's name.</param>
     /// <param name="now">The current time. The certificate is valid from one day earlier.</param>
-    public X509Certificate2 Issue(string name, DateTimeOffset now)
+    public X509Certificate2 IssueCertificate(string name, DateTimeOffset now)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=pinyon", key, HashAlgorithmName.SHA256);
@@ -73,7 +73,7 @@ internal sealed class ClusterSecret
     /// Verifies a certificate's proof of membership against this secret. Returns the member's name, or null if the
     /// proof is missing or invalid.
     /// </summary>
-    public string? FindName(X509Certificate2 certificate)
+    public string? GetVerifiedName(X509Certificate2 certificate)
     {
         byte[]? proof = certificate.Extensions[ProofOid]?.RawData;
         if (proof is null || proof.Length - HMACSHA256.HashSizeInBytes is <= 0 or > MaxNameBytes) return null;

@@ -7,11 +7,11 @@ namespace Pinyon.Peering.Identity;
 internal static partial class IdentityLog
 {
     [LoggerMessage(40, LogLevel.Information, "Reloaded the changed credential files {Files}.")]
-    public static partial void Changed(ILogger logger, string files);
+    public static partial void Reloaded(ILogger logger, string files);
 
     [LoggerMessage(41, LogLevel.Warning,
         "A changed credential file cannot be used; the previous credentials stay in effect until it is fixed. {Error}")]
-    public static partial void NotChanged(ILogger logger, string error);
+    public static partial void ReloadFailed(ILogger logger, string error);
 
     [LoggerMessage(42, LogLevel.Warning,
         "Everyone who can connect to {EndPoint} can read and write all entries, unencrypted. To secure the peer port, "
@@ -19,5 +19,5 @@ internal static partial class IdentityLog
     public static partial void Insecure(ILogger logger, EndPoint endPoint);
 
     [LoggerMessage(43, LogLevel.Warning, "Rejected a connection to the peer port from {From}: {Reason}")]
-    public static partial void Refused(ILogger logger, EndPoint? from, string reason);
+    public static partial void ConnectionRejected(ILogger logger, EndPoint? from, string reason);
 }

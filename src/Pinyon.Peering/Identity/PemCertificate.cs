@@ -15,16 +15,16 @@ internal static class PemCertificate
     public static SslStreamCertificateContext Read(byte[] certificate, byte[] key)
     {
         string text = Encoding.ASCII.GetString(certificate);
-        X509Certificate2Collection between = [];
-        between.ImportFromPem(text);
+        X509Certificate2Collection intermediates = [];
+        intermediates.ImportFromPem(text);
         try
         {
-            var own = X509Certificate2.CreateFromPem(text, Encoding.ASCII.GetString(key));
-            return SslStreamCertificateContext.Create(own, between, offline: true);
+            var leaf = X509Certificate2.CreateFromPem(text, Encoding.ASCII.GetString(key));
+            return SslStreamCertificateContext.Create(leaf, intermediates, offline: true);
         }
-        catch (ArgumentException fault)
+        catch (ArgumentException exception)
         {
-            throw new InvalidDataException("the private key does not match the certificate", fault);
+            throw new InvalidDataException("the private key does not match the certificate", exception);
         }
     }
 }

@@ -24,11 +24,11 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly ServiceProvider _services;
-    private readonly RequestDelegate _answer;
+    private readonly RequestDelegate _pipeline;
 
     public PeerApplication(BulkService bulk, ILoggerFactory loggers)
     {
-        _services = ServicesWith(bulk, loggers);
+        _services = BuildServices(bulk, loggers);
         var builder = new ApplicationBuilder(_services);
         builder.UseRouting();
         builder.UseEndpoints(endpoints =>
@@ -37,7 +37,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
             endpoints.MapGrpcHealthChecksService();
             PeerReflection.Map(endpoints);
         });
-        _answer = builder.Build();
+        _pipeline = builder.Build();
     }
 
     /// <summary>The private service container that routing and gRPC use on the peer port.</summary>
@@ -59,17 +59,17 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
     {
         // Reuse the context that Kestrel caches for each stream, to avoid an allocation per call.
-        var kept = contextFeatures as IHostContextContainer<DefaultHttpContext>;
-        if (kept?.HostContext is { } used)
+        var container = contextFeatures as IHostContextContainer<DefaultHttpContext>;
+        if (container?.HostContext is { } cached)
         {
-            used.Initialize(contextFeatures);
-            return used;
+            cached.Initialize(contextFeatures);
+            return cached;
         }
 
         var context = new DefaultHttpContext(contextFeatures);
-        if (kept is not null)
+        if (container is not null)
         {
-            kept.HostContext = context;
+            container.HostContext = context;
         }
 
         return context;
@@ -79,17 +79,17 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     public async Task ProcessRequestAsync(DefaultHttpContext context)
     {
         if (context.RequestAborted.IsCancellationRequested) return;
-        CallPlaces.Part places = context.Features.GetRequiredFeature<CallPlaces.Part>();
-        places.Take();
+        BulkCallLimiter.ConnectionQuota callQuota = context.Features.GetRequiredFeature<BulkCallLimiter.ConnectionQuota>();
+        callQuota.Acquire();
         try
         {
             context.RequestServices = _services; // No request scope is needed, because all services are singletons.
-            await _answer(context);
-            context.Features.Get<CancelledCalls>()?.End();
+            await _pipeline(context);
+            context.Features.Get<RapidResetGuard>()?.OnCallCompleted();
         }
         finally
         {
-            places.GiveBack();
+            callQuota.Release();
         }
     }
 
@@ -99,12 +99,12 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _services.DisposeAsync();
 
-    private ServiceProvider ServicesWith(BulkService bulk, ILoggerFactory loggers)
+    private ServiceProvider BuildServices(BulkService bulk, ILoggerFactory loggers)
     {
         var services = new ServiceCollection();
         services.AddLogging();
-        services.AddSingleton(new Unowned(loggers));
-        services.AddSingleton<ILoggerFactory>(provider => provider.GetRequiredService<Unowned>());
+        services.AddSingleton(new NonDisposingLoggerFactory(loggers));
+        services.AddSingleton<ILoggerFactory>(provider => provider.GetRequiredService<NonDisposingLoggerFactory>());
         services.AddSingleton(new DiagnosticListener("Pinyon.Peering"));
         services.AddSingleton<IHostApplicationLifetime>(this);
         services.AddGrpc(static options => options.MaxReceiveMessageSize = Chunk.MaxLength);
@@ -125,7 +125,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     /// Wraps the host application's logger factory, so that disposing the peer port's services does not dispose the
     /// factory.
     /// </summary>
-    private sealed class Unowned(ILoggerFactory loggers) : ILoggerFactory
+    private sealed class NonDisposingLoggerFactory(ILoggerFactory loggers) : ILoggerFactory
     {
         public ILogger CreateLogger(string categoryName) => loggers.CreateLogger(categoryName);
 

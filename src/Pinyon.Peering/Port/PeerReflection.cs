@@ -30,14 +30,14 @@ internal static class PeerReflection
 #else
     // The services are listed explicitly, because the bulk service has no generated base class for the reflection
     // package to discover.
-    private static Google.Protobuf.Reflection.ServiceDescriptor[] Known =>
+    private static Google.Protobuf.Reflection.ServiceDescriptor[] ServiceDescriptors =>
         [.. BulkReflection.Descriptor.Services, Health.Descriptor, ServerReflection.Descriptor];
 
     public static void AddTo(IServiceCollection services)
     {
         // Create the services lazily. Most nodes never receive a reflection call, and need not build the descriptors.
-        services.AddSingleton(static _ => new ReflectionServiceImpl(Known));
-        services.AddSingleton(static _ => new ReflectionV1ServiceImpl(Known));
+        services.AddSingleton(static _ => new ReflectionServiceImpl(ServiceDescriptors));
+        services.AddSingleton(static _ => new ReflectionV1ServiceImpl(ServiceDescriptors));
         services.AddGrpcReflection();
     }
 

@@ -17,15 +17,15 @@ internal sealed class StreamConnection : DefaultConnectionContext, IDuplexPipe
 
     /// <summary>Wraps a stream as a Kestrel connection.</summary>
     /// <param name="stream">The connection's stream, which is disposed with this object.</param>
-    /// <param name="from">The client's address.</param>
-    public StreamConnection(Stream stream, IPEndPoint? from)
+    /// <param name="remoteEndPoint">The client's address.</param>
+    public StreamConnection(Stream stream, IPEndPoint? remoteEndPoint)
         : base(Guid.NewGuid().ToString("N"))
     {
         _stream = stream;
         Input = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
         Output = PipeWriter.Create(stream, new StreamPipeWriterOptions(leaveOpen: true));
         Transport = this;
-        RemoteEndPoint = from;
+        RemoteEndPoint = remoteEndPoint;
         ConnectionClosed = _closed.Token;
     }
 

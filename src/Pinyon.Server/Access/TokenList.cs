@@ -18,7 +18,7 @@ internal sealed class TokenList
     // Tokens are 256 random bits, so a fast hash is sufficient. A name may occur twice while its token is being
     // rotated.
 
-    private const string Form = "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
+    private const string ExpectedFormat = "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
     private const int TokenBytes = 32;
 
     /// <summary>
@@ -30,11 +30,11 @@ internal sealed class TokenList
     /// <summary>
     /// The maximum length of a bearer token in characters. A longer token is rejected without being hashed.
     /// </summary>
-    private const int MaxLength = 256;
+    private const int MaxTokenLength = 256;
 
-    private readonly (byte[] Hash, Rights Permissions)[] _tokens;
+    private readonly (byte[] Hash, ClientPermissions Permissions)[] _tokens;
 
-    private TokenList((byte[] Hash, Rights Permissions)[] tokens) => _tokens = tokens;
+    private TokenList((byte[] Hash, ClientPermissions Permissions)[] tokens) => _tokens = tokens;
 
     public int Count => _tokens.Length;
 
@@ -43,12 +43,12 @@ internal sealed class TokenList
     public static TokenList Parse(byte[] file)
     {
         string[] lines = Encoding.UTF8.GetString(file).Split('\n');
-        List<(byte[], Rights)> tokens = [];
+        List<(byte[], ClientPermissions)> tokens = [];
         for (int i = 0; i < lines.Length; i++)
         {
-            string[] words = lines[i].Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
-            if (words.Length == 0) continue;
-            tokens.Add(Read(words) ?? throw new InvalidDataException($"line {i + 1} is not {Form}"));
+            string[] fields = lines[i].Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+            if (fields.Length == 0) continue;
+            tokens.Add(ParseLine(fields) ?? throw new InvalidDataException($"line {i + 1} is not {ExpectedFormat}"));
         }
 
         return tokens.Count <= MaxTokens
@@ -60,33 +60,33 @@ internal sealed class TokenList
     /// Parses a comma-separated list of permissions, such as <c>read,write</c>. Returns null if the list contains an
     /// unknown permission.
     /// </summary>
-    public static Rights? ParseRights(string text)
+    public static ClientPermissions? ParsePermissions(string text)
     {
-        Rights rights = Rights.None;
+        ClientPermissions permissions = ClientPermissions.None;
         foreach (string word in text.Split(','))
         {
-            Rights right = word switch
+            ClientPermissions permission = word switch
             {
-                "read" => Rights.Read,
-                "write" => Rights.Write,
-                "admin" => Rights.Admin,
-                _ => Rights.None,
+                "read" => ClientPermissions.Read,
+                "write" => ClientPermissions.Write,
+                "admin" => ClientPermissions.Admin,
+                _ => ClientPermissions.None,
             };
-            if (right is Rights.None) return null;
-            rights |= right;
+            if (permission is ClientPermissions.None) return null;
+            permissions |= permission;
         }
 
-        return rights;
+        return permissions;
     }
 
     /// <summary>Generates a random bearer token.</summary>
     /// <param name="name">The name that identifies the token in the token file.</param>
-    /// <param name="rights">The token's permissions, as a comma-separated list.</param>
+    /// <param name="permissions">The token's permissions, as a comma-separated list.</param>
     /// <returns>The token, which is not stored anywhere, and the line with its hash to add to the token file.</returns>
-    public static (string Token, string Line) Make(string name, string rights)
+    public static (string Token, string Line) Generate(string name, string permissions)
     {
         string token = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(TokenBytes));
-        return (token, $"{name} {rights} {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)))}");
+        return (token, $"{name} {permissions} {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)))}");
     }
 
     /// <summary>Returns the permissions of a bearer token, or null if the token is unknown.</summary>
@@ -94,22 +94,22 @@ internal sealed class TokenList
     /// To prevent timing attacks, the lookup takes the same time regardless of which token matches, or whether any
     /// does.
     /// </remarks>
-    public Rights? RightsOf(string token)
+    public ClientPermissions? GetPermissions(string token)
     {
-        if (token.Length > MaxLength) return null;
+        if (token.Length > MaxTokenLength) return null;
         byte[] hash = SHA256.HashData(Encoding.UTF8.GetBytes(token));
-        Rights rights = Rights.None;
-        foreach ((byte[] known, Rights granted) in _tokens)
+        ClientPermissions permissions = ClientPermissions.None;
+        foreach ((byte[] knownHash, ClientPermissions granted) in _tokens)
         {
-            if (CryptographicOperations.FixedTimeEquals(known, hash)) rights |= granted;
+            if (CryptographicOperations.FixedTimeEquals(knownHash, hash)) permissions |= granted;
         }
 
-        return rights is Rights.None ? null : rights;
+        return permissions is ClientPermissions.None ? null : permissions;
     }
 
-    private static (byte[] Hash, Rights Permissions)? Read(string[] words) =>
-        words is [_, { } rights, { Length: 2 * SHA256.HashSizeInBytes } hash]
-        && ParseRights(rights) is { } granted
+    private static (byte[] Hash, ClientPermissions Permissions)? ParseLine(string[] fields) =>
+        fields is [_, { } permissions, { Length: 2 * SHA256.HashSizeInBytes } hash]
+        && ParsePermissions(permissions) is { } granted
         && hash.All(char.IsAsciiHexDigit)
             ? (Convert.FromHexString(hash), granted)
             : null;

@@ -10,14 +10,14 @@ namespace Pinyon.Server.Admin;
 /// <param name="keyspaces">The node's cache groups by name.</param>
 internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces)
 {
-    public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        GroupKeyPath.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) is { } fault
-            ? Replies.FaultAsync(context, fault)
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path) =>
+        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) is { } error
+            ? HttpResponses.WriteErrorAsync(context, error)
             : ExplainAsync(context, keyspace, key);
 
     private static async Task ExplainAsync(HttpContext context, Keyspace keyspace, CacheKey key)
     {
         KeyExplanation explanation = await keyspace.ExplainAsync(key, context.RequestAborted);
-        await Replies.JsonAsync(context, ExplainReport.Of(explanation), ReportJson.Default.ExplainReport);
+        await HttpResponses.WriteJsonAsync(context, ExplainReport.Create(explanation), ReportJsonContext.Default.ExplainReport);
     }
 }

@@ -39,17 +39,17 @@ internal sealed record ExplainReport
     /// </summary>
     public required IReadOnlyList<string> Replicas { get; init; }
 
-    public static ExplainReport Of(KeyExplanation key) => new()
+    public static ExplainReport Create(KeyExplanation key) => new()
     {
         Slot = key.Slot,
         Owner = key.Owner.Name,
-        FallbackNodes = [.. key.NextOwners.Select(member => member.Name)],
+        FallbackNodes = [.. key.FallbackNodes.Select(member => member.Name)],
         Found = key.IsFound,
         Version = key.Version,
         AgeMilliseconds = (long?)key.Age?.TotalMilliseconds,
         TimeToLiveMilliseconds = (long?)key.TimeToLive?.TotalMilliseconds,
         Hot = key.IsHot,
-        LeaseHolders = key.Holders,
+        LeaseHolders = key.LeaseHolders,
         Replicas = [.. key.Replicas.Select(member => member.Name)],
     };
 }

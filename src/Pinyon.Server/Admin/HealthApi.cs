@@ -7,16 +7,16 @@ namespace Pinyon.Server.Admin;
 /// Handles <c>GET /healthz</c>, which reports that the node is ready, along with its name and its view of the cluster.
 /// If tokens are configured, a client without the admin permission receives only the status.
 /// </summary>
-/// <param name="report">Creates a report of the node's current health.</param>
+/// <param name="createReport">Creates a report of the node's current health.</param>
 /// <param name="access">Determines the permissions of each request.</param>
-internal sealed class HealthApi(Func<HealthReport> report, ClientAccess access)
+internal sealed class HealthApi(Func<HealthReport> createReport, TokenAuthenticator access)
 {
-    public Task AnswerAsync(HttpContext context)
+    public Task HandleAsync(HttpContext context)
     {
-        bool isOperator = access.RightsOf(context.Request.Headers.Authorization) is { } held
-            && held.HasFlag(Rights.Admin);
-        HealthReport all = report();
-        return Replies.JsonAsync(
-            context, isOperator ? all : new HealthReport(all.Status), ReportJson.Default.HealthReport);
+        bool isAdmin = access.GetPermissions(context.Request.Headers.Authorization) is { } granted
+            && granted.HasFlag(ClientPermissions.Admin);
+        HealthReport fullReport = createReport();
+        return HttpResponses.WriteJsonAsync(
+            context, isAdmin ? fullReport : new HealthReport(fullReport.Status), ReportJsonContext.Default.HealthReport);
     }
 }

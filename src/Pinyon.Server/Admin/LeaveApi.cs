@@ -14,19 +14,19 @@ namespace Pinyon.Server.Admin;
 /// </remarks>
 /// <param name="access">Determines whether clients authenticate with tokens.</param>
 /// <param name="lifetime">The host's lifetime, used to stop the server.</param>
-internal sealed class LeaveApi(ClientAccess access, IHostApplicationLifetime lifetime)
+internal sealed class LeaveApi(TokenAuthenticator access, IHostApplicationLifetime lifetime)
 {
-    private const string NotFromHere =
+    private const string LocalOnlyMessage =
         "Without tokens (--tokens), only a program on the node's own machine may ask it to leave.";
 
-    public Task AnswerAsync(HttpContext context)
+    public Task HandleAsync(HttpContext context)
     {
-        if (!HttpMethods.IsPost(context.Request.Method)) return Replies.WrongMethodAsync(context, "POST");
-        bool isFromHere = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
+        if (!HttpMethods.IsPost(context.Request.Method)) return HttpResponses.WriteMethodNotAllowedAsync(context, "POST");
+        bool isLocalProgram = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
             && context.Request.Headers.Origin.Count == 0;
-        return access.HasTokens || isFromHere
+        return access.IsEnabled || isLocalProgram
             ? LeaveAsync(context)
-            : Replies.FaultAsync(context, new RequestFault(StatusCodes.Status403Forbidden, NotFromHere));
+            : HttpResponses.WriteErrorAsync(context, new RequestError(StatusCodes.Status403Forbidden, LocalOnlyMessage));
     }
 
     private async Task LeaveAsync(HttpContext context)

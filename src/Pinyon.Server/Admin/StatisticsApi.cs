@@ -5,9 +5,9 @@ namespace Pinyon.Server.Admin;
 /// <summary>
 /// Handles <c>GET /statz</c>, which responds with the node's counters since startup as indented JSON.
 /// </summary>
-/// <param name="report">Creates a snapshot of the counters.</param>
-internal sealed class StatisticsApi(Func<StatisticsReport> report)
+/// <param name="createReport">Creates a snapshot of the counters.</param>
+internal sealed class StatisticsApi(Func<StatisticsReport> createReport)
 {
-    public Task AnswerAsync(HttpContext context) =>
-        Replies.JsonAsync(context, report(), StatisticsJson.Default.StatisticsReport);
+    public Task HandleAsync(HttpContext context) =>
+        HttpResponses.WriteJsonAsync(context, createReport(), StatisticsJsonContext.Default.StatisticsReport);
 }

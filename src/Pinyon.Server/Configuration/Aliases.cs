@@ -105,7 +105,7 @@ internal sealed class Aliases(
         if (ReadOwnAddress(port) is { } address) AdvertiseAt(address);
         if (!IsAnyGiven(Sources)) Imply(MemberSettings.Etcd, "127.0.0.1:2379");
         Imply(Settings.Demo, "on");
-        Imply(Settings.GroupList, $"{DemoScores.Group};share=9;ttl=30s");
+        Imply(Settings.GroupList, $"{DemoScoresLoader.GroupName};share=9;ttl=30s");
     }
 
     private HostPort? ReadOwnAddress(int port)

@@ -31,7 +31,7 @@ internal sealed record DialectOptions(RootApi Root, string ApiGroup, string Geec
         List<string> taken = [.. Prefixes];
         return new DialectOptions(
             settings.Read(DialectSettings.Root).Value,
-            group.Or(groups.Contains(DemoScores.Group) ? DemoScores.Group : PinyonNodeOptions.DefaultGroup),
+            group.Or(groups.Contains(DemoScoresLoader.GroupName) ? DemoScoresLoader.GroupName : PinyonNodeOptions.DefaultGroup),
             ReadPath(DialectSettings.GeecachePath),
             ReadPath(DialectSettings.Basepath));
 

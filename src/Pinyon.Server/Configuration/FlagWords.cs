@@ -22,7 +22,7 @@ internal sealed class FlagWords(SettingReader settings, Setting members) : Value
         [nameof(PinyonOptions.PeerCertificate)] = MemberSettings.PeerCert,
         [Certificate + nameof(PeerCertificateFiles.Certificate)] = MemberSettings.PeerCert,
         [Certificate + nameof(PeerCertificateFiles.Key)] = MemberSettings.PeerKey,
-        [Certificate + nameof(PeerCertificateFiles.Authority)] = MemberSettings.PeerCa,
+        [Certificate + nameof(PeerCertificateFiles.CaCertificate)] = MemberSettings.PeerCa,
         [nameof(PinyonOptions.InsecurePeers)] = MemberSettings.InsecurePeers,
         [nameof(PinyonOptions.MemoryBytes)] = Settings.Memory,
         [nameof(PinyonOptions.RequestTimeout)] = Settings.RequestTimeout,
@@ -30,6 +30,6 @@ internal sealed class FlagWords(SettingReader settings, Setting members) : Value
         [nameof(PinyonOptions.Groups)] = Settings.GroupList,
     };
 
-    public override string Node(string option) =>
+    public override string FormatNodeOption(string option) =>
         _flags.TryGetValue(option, out Setting? setting) ? settings.SubjectOf(setting) : option;
 }

@@ -23,7 +23,7 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
         if (certificate.IsGood && key.IsGood)
         {
             files = new HttpCertificateFiles(PathOf(certificate), PathOf(key));
-            Try(certificate, () => new HttpCertificate(files, NullLogger.Instance, TimeProvider.System));
+            Try(certificate, () => new HttpsCertificateProvider(files, NullLogger.Instance, TimeProvider.System));
         }
         else if (certificate.IsGood || key.IsGood)
         {
@@ -35,7 +35,7 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
 
         Reading<string> tokens = settings.Read(Settings.Tokens);
         string? list = tokens.IsGood ? PathOf(tokens) : null;
-        Try(tokens, () => new ClientAccess(list, NullLogger.Instance, TimeProvider.System));
+        Try(tokens, () => new TokenAuthenticator(list, NullLogger.Instance, TimeProvider.System));
         return new HttpSecurity(files, list);
     }
 
@@ -70,11 +70,11 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
         {
             Endpoints = endpoints.Value,
             Cluster = cluster.Value,
-            AuthorityFile = authority,
+            CaCertificateFile = authority,
             CertificateFile = certificate,
             KeyFile = key,
         };
-        if (options.FindFault() is { } fault) faults.Add($"{endpoints.Subject} cannot be used: {fault.TrimEnd('.')}");
+        if (options.Validate() is { } fault) faults.Add($"{endpoints.Subject} cannot be used: {fault.TrimEnd('.')}");
         return options;
     }
 
@@ -84,7 +84,7 @@ internal sealed class SecurityReader(SettingReader settings, string directory, L
         Reading<bool> make = settings.Read(MemberSettings.GenerateSecret);
         if (make.Value && !file.IsGood) faults.Add($"{make.Subject} needs {file.Subject} too");
         bool makes = make.Value && !settings.Read(GroupSettings.Check).Value;   // a check changes nothing
-        if (makes && file.IsGood && NewSecret.WriteIfMissing(PathOf(file)) is { } problem)
+        if (makes && file.IsGood && SecretFileGenerator.WriteIfMissing(PathOf(file)) is { } problem)
         {
             faults.Add($"{make.Subject} cannot write the secret: {problem}");
             return null;

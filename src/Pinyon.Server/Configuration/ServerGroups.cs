@@ -33,14 +33,14 @@ internal sealed class ServerGroups : IDisposable
     public static string[] NamesOf(IEnumerable<GroupSetting> groups, bool demo) =>
     [
         .. groups.Select(group => group.Options.Name)
-            .Union(demo ? [PinyonNodeOptions.DefaultGroup, DemoScores.Group] : [PinyonNodeOptions.DefaultGroup]),
+            .Union(demo ? [PinyonNodeOptions.DefaultGroup, DemoScoresLoader.GroupName] : [PinyonNodeOptions.DefaultGroup]),
     ];
 
     // A group of that name keeps its options, and its loader if it has one.
     private static void AddDemo(List<GroupOptions> groups)
     {
-        int i = groups.FindIndex(group => group.Name is DemoScores.Group);
-        GroupOptions demo = new() { Name = DemoScores.Group, Loader = DemoScores.LoadAsync, CapacityShare = DemoShare };
+        int i = groups.FindIndex(group => group.Name is DemoScoresLoader.GroupName);
+        GroupOptions demo = new() { Name = DemoScoresLoader.GroupName, Loader = DemoScoresLoader.LoadAsync, CapacityShare = DemoShare };
         if (i < 0) groups.Add(demo);
         else groups[i].Loader ??= demo.Loader;
     }

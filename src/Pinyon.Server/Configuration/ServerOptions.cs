@@ -116,7 +116,7 @@ internal sealed record ServerOptions
     public required string? Translation { get; init; }
 
     /// <summary>Has rules of the library speak of settings.</summary>
-    public required OptionWords Words { get; init; }
+    public required OptionFormatter Words { get; init; }
 
     /// <summary>Describes the node to the library, without its groups.</summary>
     public void Describe(PinyonOptions node)

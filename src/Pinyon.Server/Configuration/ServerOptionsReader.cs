@@ -50,7 +50,7 @@ internal sealed class ServerOptionsReader
 
         if (line.NewToken is { } token)
         {
-            Parsed<NewToken> made = NewToken.Make(token);
+            Parsed<GeneratedToken> made = GeneratedToken.Generate(token);
             return made.IsGood
                 ? ConfigurationResult.Answer(made.Value.Line) with { Note = made.Value.Note }
                 : ConfigurationResult.Refused([$"{CommandLine.NewTokenFlag} {made.Problems[0]}"]);

@@ -10,23 +10,23 @@ namespace Pinyon.Server.Http;
 /// The HTTP API that is compatible with LRUcache. <c>POST /</c> stores a JSON object under the value of its <c>key</c>
 /// field and echoes the object. <c>GET /?key={key}</c> returns the stored object.
 /// </summary>
-internal sealed class DocumentsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer)
+internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
 {
-    private readonly ValueAnswer _document = new(longAnswer, "text/json", after: [.. "\n"u8]);
+    private readonly ValueResponder _document = new(streaming, "text/json", suffix: [.. "\n"u8]);
 
-    public Task AnswerAsync(HttpContext context) => context.Request.Method switch
+    public Task HandleAsync(HttpContext context) => context.Request.Method switch
     {
         "GET" or "HEAD" => _document.GetAsync(context, keyspace),
         "POST" => PostAsync(context),
-        _ => Replies.WrongMethodAsync(context, "GET, HEAD, POST"),
+        _ => HttpResponses.WriteMethodNotAllowedAsync(context, "GET, HEAD, POST"),
     };
 
     private async Task PostAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (JsonBody.Read(body.Bytes, ReadKey, out CacheKey key) is { } fault)
+        if (JsonBodyParser.Read(body.Bytes, ReadKey, out CacheKey key) is { } error)
         {
-            await Replies.FaultAsync(context, fault);
+            await HttpResponses.WriteErrorAsync(context, error);
             return;
         }
 
@@ -37,21 +37,21 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodies bodies, Long
 
     // Reads the cache key from the document's "key" field. If the field occurs more than once, the last one is used, as
     // in most JSON parsers.
-    private static RequestFault? ReadKey(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out CacheKey key)
+    private static RequestError? ReadKey(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out CacheKey key)
     {
         key = default;
-        Utf8JsonReader atKey = default;
+        Utf8JsonReader keyReader = default;
         ReadOnlyMemory<byte> text;
         while (reader.Read() && reader.TokenType is JsonTokenType.PropertyName)
         {
-            if (!JsonBody.TryText(ref reader, json, out text)) return RequestFault.Bad("A name is not Unicode text.");
+            if (!JsonBodyParser.TryGetText(ref reader, json, out text)) return RequestError.BadRequest("A name is not Unicode text.");
             reader.Read();
-            if (text.Span.SequenceEqual("key"u8)) atKey = reader;
+            if (text.Span.SequenceEqual("key"u8)) keyReader = reader;
             reader.Skip();
         }
 
-        return atKey.TokenType is JsonTokenType.String && JsonBody.TryText(ref atKey, json, out text)
-            ? KeyPath.ToKey(text, out key)
-            : RequestFault.Bad("The object needs a field \"key\" with a string: {\"key\": \"user\", \"id\": 100}.");
+        return keyReader.TokenType is JsonTokenType.String && JsonBodyParser.TryGetText(ref keyReader, json, out text)
+            ? KeyPathParser.CreateKey(text, out key)
+            : RequestError.BadRequest("The object needs a field \"key\" with a string: {\"key\": \"user\", \"id\": 100}.");
     }
 }

@@ -9,11 +9,11 @@ namespace Pinyon.Server.Http;
 /// </summary>
 /// <param name="apiKeyspace">The cache group for requests that do not name a group.</param>
 /// <param name="keyspaces">The node's cache groups by name.</param>
-/// <param name="longAnswer">Streams large values to the client.</param>
+/// <param name="streaming">Streams large values to the client.</param>
 internal sealed class GeecacheApi(
-    Keyspace apiKeyspace, IReadOnlyDictionary<string, Keyspace> keyspaces, LongAnswer longAnswer)
+    Keyspace apiKeyspace, IReadOnlyDictionary<string, Keyspace> keyspaces, StreamingResponse streaming)
 {
-    private readonly ValueAnswer _value = new(longAnswer, "application/octet-stream");
+    private readonly ValueResponder _value = new(streaming, "application/octet-stream");
 
     /// <summary>Handles <c>GET /api?key={key}</c>, which responds with the key's raw value.</summary>
     public Task GetByQueryAsync(HttpContext context) => _value.GetAsync(context, apiKeyspace);
@@ -23,7 +23,7 @@ internal sealed class GeecacheApi(
     /// encoded as in a query string, so <c>+</c> means a space.
     /// </summary>
     public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        GroupKeyPath.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } fault
-            ? Replies.FaultAsync(context, fault)
+        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } error
+            ? HttpResponses.WriteErrorAsync(context, error)
             : _value.GetAsync(context, keyspace, key);
 }

@@ -21,17 +21,17 @@ namespace Pinyon.Server.Http;
 /// The routes in matching order. The first match handles the request, and the last route must match every path.
 /// </param>
 internal sealed partial class HttpFrontEnd(
-    ILogger logger, ClientAccess access, params HttpRoute[] routes)
+    ILogger logger, TokenAuthenticator access, params HttpRoute[] routes)
 {
     private const string ReadMethods = "GET, HEAD";
 
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
-    public async Task AnswerAsync(HttpContext context)
+    public async Task HandleAsync(HttpContext context)
     {
         // Mark the connection as active until the response is complete, so that it is not evicted for a new connection.
-        // For a request with a body, RequestBodies does this once the whole body has arrived.
-        var ticket = context.Features.Get<ConnectionQueue.Ticket>();
-        if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) ticket?.Serve();
+        // For a request with a body, RequestBodyReader does this once the whole body has arrived.
+        var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
         try
         {
             await RouteAsync(context);
@@ -42,44 +42,44 @@ internal sealed partial class HttpFrontEnd(
         }
         finally
         {
-            ticket?.Wait();
+            permit?.MarkIdle();
         }
     }
 
     private Task RouteAsync(HttpContext context)
     {
         string target = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
-        ReadOnlySpan<char> path = KeyPath.Of(target);
+        ReadOnlySpan<char> path = KeyPathParser.GetPath(target);
         int i = 0;
         while (!routes[i].Matches(path)) i++;
 
         HttpRoute route = routes[i];
         bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
-        Rights needed = route.Needs(isRead);
-        Rights? held = needed is Rights.None ? Rights.None : access.RightsOf(context.Request.Headers.Authorization);
-        if (held is not { } rights || !rights.HasFlag(needed)) return Replies.NoAccessAsync(context, held, needed);
+        ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
+        ClientPermissions? granted = requiredPermissions is ClientPermissions.None ? ClientPermissions.None : access.GetPermissions(context.Request.Headers.Authorization);
+        if (granted is not { } permissions || !permissions.HasFlag(requiredPermissions)) return HttpResponses.WriteAccessDeniedAsync(context, granted, requiredPermissions);
         return route.IsReadOnly && !isRead
-            ? Replies.WrongMethodAsync(context, ReadMethods)
+            ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..]);
     }
 
     private Task HandleExceptionAsync(HttpContext context, Exception exception)
     {
-        if (FaultOf(context, exception) is not { } fault || context.Response.HasStarted)
+        if (ToRequestError(context, exception) is not { } error || context.Response.HasStarted)
         {
             context.Abort();
             return Task.CompletedTask;
         }
 
         context.Response.Clear();
-        return exception is KeysFailedException keys
-            ? Replies.FailedKeysAsync(context, keys)
-            : Replies.FaultAsync(context, fault);
+        return exception is BatchWriteException batchFailure
+            ? HttpResponses.WriteFailedKeysAsync(context, batchFailure)
+            : HttpResponses.WriteErrorAsync(context, error);
     }
 
     /// <summary>Logs an exception from a request handler, and maps it to an HTTP status and message.</summary>
     /// <returns>The error to send, or null if the client has disconnected.</returns>
-    private RequestFault? FaultOf(HttpContext context, Exception exception)
+    private RequestError? ToRequestError(HttpContext context, Exception exception)
     {
         switch (exception)
         {
@@ -87,39 +87,39 @@ internal sealed partial class HttpFrontEnd(
             case OperationCanceledException or IOException or ObjectDisposedException
                 when context.RequestAborted.IsCancellationRequested:
                 return null;
-            case BadHttpRequestException bad:
-                LogRefused(logger, context.Request.Method, bad.StatusCode, bad.Message);
-                return new RequestFault(bad.StatusCode, bad.Message);
-            case IOException broken:
-                LogBroken(logger, broken.Message);
-                return new RequestFault(StatusCodes.Status502BadGateway, "The value's owner did not send all of it.");
-            case KeysFailedException keys:
-                return FaultOf(context, keys.Failed[0].Error!);
-            case CacheException failed:
-                return FaultOf(context, failed);
+            case BadHttpRequestException badRequest:
+                LogRejected(logger, context.Request.Method, badRequest.StatusCode, badRequest.Message);
+                return new RequestError(badRequest.StatusCode, badRequest.Message);
+            case IOException interrupted:
+                LogTransferInterrupted(logger, interrupted.Message);
+                return new RequestError(StatusCodes.Status502BadGateway, "The value's owner did not send all of it.");
+            case BatchWriteException batchFailure:
+                return ToRequestError(context, batchFailure.Failed[0].Error!);
+            case CacheException cacheException:
+                return ToRequestError(context, cacheException);
             default:
-                LogFault(logger, context.Request.Method, exception);
-                return new RequestFault(500, "The node failed to process the request. See its log for the reason.");
+                LogUnexpectedError(logger, context.Request.Method, exception);
+                return new RequestError(500, "The node failed to process the request. See its log for the reason.");
         }
     }
 
-    private RequestFault FaultOf(HttpContext context, CacheException failed)
+    private RequestError ToRequestError(HttpContext context, CacheException cacheException)
     {
-        LogLevel level = failed.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
+        LogLevel level = cacheException.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
             ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
             : LogLevel.Warning;
-        LogFailed(logger, level, context.Request.Method, failed.Message);
-        return new RequestFault(Replies.StatusOf(failed.Failure), Replies.ReasonOf(failed.Failure));
+        LogFailed(logger, level, context.Request.Method, cacheException.Message);
+        return new RequestError(HttpResponses.GetStatusCode(cacheException.Failure), HttpResponses.GetReason(cacheException.Failure));
     }
 
     [LoggerMessage(1, LogLevel.Error, "A {Method} request failed unexpectedly.")]
-    private static partial void LogFault(ILogger logger, string method, Exception exception);
+    private static partial void LogUnexpectedError(ILogger logger, string method, Exception exception);
 
     [LoggerMessage(2, LogLevel.Debug, "A {Method} request was refused with {Status}: {Reason}")]
-    private static partial void LogRefused(ILogger logger, string method, int status, string reason);
+    private static partial void LogRejected(ILogger logger, string method, int status, string reason);
 
     [LoggerMessage(3, LogLevel.Debug, "The transfer of a value to a client was interrupted: {Reason}")]
-    private static partial void LogBroken(ILogger logger, string reason);
+    private static partial void LogTransferInterrupted(ILogger logger, string reason);
 
     [LoggerMessage(EventId = 4, Message = "A {Method} request failed: {Reason}")]
     private static partial void LogFailed(ILogger logger, LogLevel level, string method, string reason);

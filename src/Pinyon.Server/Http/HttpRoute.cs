@@ -20,7 +20,7 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     public bool IsReadOnly { get; init; }
 
     /// <summary>Specifies which permission a client's token needs for this route.</summary>
-    public Audience Audience { get; init; }
+    public RouteAccess Access { get; init; }
 
     /// <summary>Returns true if this route handles the given request path, which has no leading slash.</summary>
     public bool Matches(ReadOnlySpan<char> path) =>
@@ -28,11 +28,11 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
 
     /// <summary>Returns the permission that a client needs for a request to this route.</summary>
     /// <param name="isRead">True if the request's method is GET or HEAD.</param>
-    public Rights Needs(bool isRead) => Audience switch
+    public ClientPermissions GetRequiredPermission(bool isRead) => Access switch
     {
-        Audience.Everybody => Rights.None,
-        Audience.Operators => Rights.Admin,
-        Audience.Writers => Rights.Write,
-        _ => isRead ? Rights.Read : Rights.Write,
+        RouteAccess.Anonymous => ClientPermissions.None,
+        RouteAccess.Admin => ClientPermissions.Admin,
+        RouteAccess.Write => ClientPermissions.Write,
+        _ => isRead ? ClientPermissions.Read : ClientPermissions.Write,
     };
 }

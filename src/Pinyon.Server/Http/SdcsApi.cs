@@ -9,16 +9,16 @@ namespace Pinyon.Server.Http;
 /// /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and returns the
 /// number of entries removed.
 /// </summary>
-internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswer longAnswer)
+internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
 {
-    private const string Json = "application/json; charset=utf-8";
+    private const string JsonContentType = "application/json; charset=utf-8";
 
-    private static readonly byte[] End = [.. "}"u8];
+    private static readonly byte[] ClosingBrace = [.. "}"u8];
 
-    private static readonly RequestFault NoKey = RequestFault.Bad(
+    private static readonly RequestError EmptyKeyError = RequestError.BadRequest(
         """The key is empty: ask for /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
 
-    public Task AnswerAsync(HttpContext context, ReadOnlySpan<char> path)
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
     {
         string method = context.Request.Method;
         if (path.IsEmpty && HttpMethods.IsPost(method))
@@ -29,13 +29,13 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
         bool isGet = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
         if (!isGet && !HttpMethods.IsDelete(method))
         {
-            return Replies.WrongMethodAsync(context, path.IsEmpty ? "POST" : "GET, HEAD, DELETE");
+            return HttpResponses.WriteMethodNotAllowedAsync(context, path.IsEmpty ? "POST" : "GET, HEAD, DELETE");
         }
 
-        if (path.IsEmpty) return Replies.FaultAsync(context, NoKey);
-        if (KeyPath.Decode(path, out CacheKey key) is { } fault)
+        if (path.IsEmpty) return HttpResponses.WriteErrorAsync(context, EmptyKeyError);
+        if (KeyPathParser.Decode(path, out CacheKey key) is { } error)
         {
-            return Replies.FaultAsync(context, fault);
+            return HttpResponses.WriteErrorAsync(context, error);
         }
 
         return isGet ? GetAsync(context, key) : DeleteAsync(context, key);
@@ -44,9 +44,9 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
     private async Task PostAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (SdcsObject.Parse(body.Bytes, out IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> pairs) is { } fault)
+        if (SdcsBodyParser.Parse(body.Bytes, out IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> pairs) is { } error)
         {
-            await Replies.FaultAsync(context, fault);
+            await HttpResponses.WriteErrorAsync(context, error);
             return;
         }
 
@@ -54,7 +54,7 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
         if (results.All(result => result.IsStored)) return;
 
         BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];
-        throw new KeysFailedException(pairs.Count, failed);
+        throw new BatchWriteException(pairs.Count, failed);
     }
 
     private async Task GetAsync(HttpContext context, CacheKey key)
@@ -78,16 +78,16 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodies bodies, LongAnswe
 
     private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
     {
-        byte[] name = [.. "{"u8, .. JsonText.Quote(key.Bytes.Span), .. ": "u8];
+        byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. ": "u8];
         bool isText = (entry.Flags & Keyspace.JsonFlag) == 0;
-        context.Response.ContentType = Json;
-        if (entry.Length <= LongAnswer.PieceSize)
+        context.Response.ContentType = JsonContentType;
+        if (entry.Length <= StreamingResponse.ChunkSize)
         {
-            ReadOnlyMemory<byte> value = isText ? JsonText.Quote(entry.Value.Span) : entry.Value;
-            return ValueAnswer.SendShortAsync(context.Response, name, value, End);
+            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Value.Span) : entry.Value;
+            return ValueResponder.SendSmallValueAsync(context.Response, name, value, ClosingBrace);
         }
 
         ReadOnlySpan<byte> quote = isText ? "\""u8 : [];
-        return longAnswer.SendAsync(context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. End], isText);
+        return streaming.SendAsync(context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. ClosingBrace], isText);
     }
 }

@@ -10,9 +10,9 @@ namespace Pinyon.Server.Http;
 /// The HTTP API that is compatible with springcache. Its endpoints accept any HTTP method, and read their parameters
 /// from the form body or the query string.
 /// </summary>
-internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, RequestBodies bodies, LongAnswer longAnswer)
+internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
 {
-    private const int MostMinutes = 3 * 24 * 60;
+    private const int MaxExpireMinutes = 3 * 24 * 60;
 
     // These error messages keep springcache's original language and spelling, because its clients may compare them.
     private const string BadExpire = "请正确设置超时时间\"expire\"，单位：分钟";
@@ -20,7 +20,7 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
     private const string BadHot = "Invaild Param \"hot\" ";
     private const string NoPeer = "peer is not allow empty!";
 
-    private readonly ValueAnswer _value = new(longAnswer, "application/octet-stream", [.. "value="u8], [.. "\n"u8]);
+    private readonly ValueResponder _value = new(streaming, "application/octet-stream", [.. "value="u8], [.. "\n"u8]);
 
     /// <summary>
     /// Handles <c>/api/get?key={key}</c>, which responds with <c>value=</c> followed by the key's value.
@@ -34,9 +34,9 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
     public async Task SetAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (ReadSet(context.Request, body, out CacheKey key, out CacheValue value) is { } fault)
+        if (ParseSetRequest(context.Request, body, out CacheKey key, out CacheValue value) is { } error)
         {
-            await Replies.FaultAsync(context, fault);
+            await HttpResponses.WriteErrorAsync(context, error);
             return;
         }
 
@@ -44,7 +44,7 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
         // the key.
         if (value.TimeToLive == TimeSpan.Zero) await keyspace.DeleteAsync(key, context.RequestAborted);
         else await keyspace.SetAsync(key, value, context.RequestAborted);
-        await Replies.LineAsync(context, "done");
+        await HttpResponses.WriteLineAsync(context, "done");
     }
 
     /// <summary>
@@ -54,42 +54,42 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
     public async Task SetPeerAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (ReadPeer(context.Request, body, out string name) is { } fault)
+        if (ParsePeerName(context.Request, body, out string name) is { } error)
         {
-            await Replies.FaultAsync(context, fault);
+            await HttpResponses.WriteErrorAsync(context, error);
             return;
         }
 
         await members.PingAsync(name, context.RequestAborted);
-        await Replies.LineAsync(context, $"set peer {name} successful");
+        await HttpResponses.WriteLineAsync(context, $"set peer {name} successful");
     }
 
-    private static RequestFault? ReadSet(HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
+    private static RequestError? ParseSetRequest(HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
     {
         key = default;
         value = default;
-        RequestFault? fault = Form.Read(
+        RequestError? error = FormParser.Read(
             request, body.Bytes, ["key", "value", "expire", "hot"], out ReadOnlyMemory<byte>[] fields);
-        if (fault is not null) return fault;
+        if (error is not null) return error;
 
         ReadOnlySpan<byte> expire = fields[2].Span;
         ReadOnlySpan<byte> hot = fields[3].Span;
         bool isNumber = long.TryParse(expire, NumberStyles.AllowLeadingSign, provider: null, out long minutes);
-        if (!isNumber || expire.Contains((byte)0)) return RequestFault.Bad(BadExpire);
-        if (minutes is < 0 or > MostMinutes) return RequestFault.Bad(ExpireOutOfRange);
+        if (!isNumber || expire.Contains((byte)0)) return RequestError.BadRequest(BadExpire);
+        if (minutes is < 0 or > MaxExpireMinutes) return RequestError.BadRequest(ExpireOutOfRange);
         bool isHot = hot.SequenceEqual("true"u8);
-        if (!isHot && !hot.IsEmpty && !hot.SequenceEqual("false"u8)) return RequestFault.Bad(BadHot);
+        if (!isHot && !hot.IsEmpty && !hot.SequenceEqual("false"u8)) return RequestError.BadRequest(BadHot);
 
         value = new CacheValue(fields[1], TimeToLive: TimeSpan.FromMinutes(minutes)) { IsHot = isHot };
-        return KeyPath.ToKey(fields[0], out key);
+        return KeyPathParser.CreateKey(fields[0], out key);
     }
 
-    private RequestFault? ReadPeer(HttpRequest request, RequestBody body, out string name)
+    private RequestError? ParsePeerName(HttpRequest request, RequestBody body, out string name)
     {
         name = "";
-        if (Form.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } fault) return fault;
-        if (fields[0].IsEmpty) return RequestFault.Bad(NoPeer);
-        name = members.Names.FirstOrDefault(known => Ascii.Equals(fields[0].Span, known), "");
-        return name.Length > 0 ? null : RequestFault.Missing("No member of this cluster has that name.");
+        if (FormParser.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } error) return error;
+        if (fields[0].IsEmpty) return RequestError.BadRequest(NoPeer);
+        name = members.KnownNames.FirstOrDefault(known => Ascii.Equals(fields[0].Span, known), "");
+        return name.Length > 0 ? null : RequestError.NotFound("No member of this cluster has that name.");
     }
 }

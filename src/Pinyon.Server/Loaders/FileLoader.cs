@@ -12,7 +12,7 @@ namespace Pinyon.Server.Loaders;
 /// <param name="maxBytes">The maximum size of a file in bytes. Loading a larger file fails.</param>
 internal sealed class FileLoader(string directory, long maxBytes)
 {
-    private const int PieceBytes = 1 << 20;
+    private const int ReadChunkSize = 1 << 20;
 
     private readonly string _directory = Path.GetFullPath(directory);
 
@@ -20,7 +20,7 @@ internal sealed class FileLoader(string directory, long maxBytes)
     // This method runs on one of the group's dedicated load threads, and keeps its permit for as long as a slow disk
     // takes.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
-        ValueTask.FromResult(TryFind(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
+        ValueTask.FromResult(TryResolvePath(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
 
     private LoadResult Load(string path, CancellationToken cancellationToken)
     {
@@ -54,10 +54,10 @@ internal sealed class FileLoader(string directory, long maxBytes)
     private static byte[] Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
     {
         byte[] bytes = new byte[length];
-        for (int done = 0, read; done < length; done += read)
+        for (int offset = 0, read; offset < length; offset += read)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            read = RandomAccess.Read(file, bytes.AsSpan(done, Math.Min(PieceBytes, length - done)), done);
+            read = RandomAccess.Read(file, bytes.AsSpan(offset, Math.Min(ReadChunkSize, length - offset)), offset);
             if (read == 0) throw new EndOfStreamException();
         }
 
@@ -68,7 +68,7 @@ internal sealed class FileLoader(string directory, long maxBytes)
     /// Maps a key to a file path under the root directory. Returns false if the key is not a valid relative path, or
     /// could lead outside the directory through <c>..</c> or a symbolic link.
     /// </summary>
-    private bool TryFind(CacheKey key, out string path)
+    private bool TryResolvePath(CacheKey key, out string path)
     {
         path = _directory;
         if (!Utf8.IsValid(key.Bytes.Span))
@@ -80,7 +80,7 @@ internal sealed class FileLoader(string directory, long maxBytes)
         foreach (string part in parts)
         {
             path = Path.Join(path, part);
-            if (!IsName(part) || IsLink(path))
+            if (!IsValidFileName(part) || IsSymbolicLink(path))
             {
                 return false;
             }
@@ -89,9 +89,9 @@ internal sealed class FileLoader(string directory, long maxBytes)
         return true;
     }
 
-    private static bool IsName(string part) =>
+    private static bool IsValidFileName(string part) =>
         part is not ("" or "." or "..") && part.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
 
     // Symbolic links are never followed, because they could point outside the root directory.
-    private static bool IsLink(string path) => new FileInfo(path).LinkTarget is not null;
+    private static bool IsSymbolicLink(string path) => new FileInfo(path).LinkTarget is not null;
 }

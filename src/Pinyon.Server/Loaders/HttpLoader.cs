@@ -22,13 +22,13 @@ internal sealed class HttpLoader : IDisposable
     /// The maximum initial size of the response buffer, in bytes. A larger Content-Length is not trusted; the buffer
     /// grows only as data arrives.
     /// </summary>
-    private const int FirstBytes = 1 << 20;
+    private const int MaxInitialBufferSize = 1 << 20;
 
-    private static readonly TimeSpan ConnectionLife = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
 
     private readonly HttpClient _client;
-    private readonly OriginTemplate _origin;
+    private readonly OriginUrlTemplate _origin;
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
 
@@ -37,7 +37,7 @@ internal sealed class HttpLoader : IDisposable
     /// <param name="maxBytes">The maximum size of a response body in bytes, after decompression.</param>
     /// <param name="maxConnections">The maximum number of concurrent connections to one host.</param>
     /// <param name="time">The clock that is used to compute the age of responses.</param>
-    public HttpLoader(OriginTemplate origin, long maxBytes, int maxConnections, TimeProvider time)
+    public HttpLoader(OriginUrlTemplate origin, long maxBytes, int maxConnections, TimeProvider time)
     {
         _time = time;
         _origin = origin;
@@ -50,7 +50,7 @@ internal sealed class HttpLoader : IDisposable
             MaxConnectionsPerServer = maxConnections,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
             // Reconnect periodically, so that DNS changes of the origin take effect.
-            PooledConnectionLifetime = ConnectionLife,
+            PooledConnectionLifetime = ConnectionLifetime,
             UseCookies = false,
         };
         // The group's load timeout applies instead of the client's timeout.
@@ -63,21 +63,21 @@ internal sealed class HttpLoader : IDisposable
     public async ValueTask<LoadResult> LoadAsync(
         CacheKey key, LoadContext context, CancellationToken cancellationToken)
     {
-        if (_origin.AddressOf(key) is not { } address)
+        if (_origin.GetUrl(key) is not { } address)
         {
             return LoadResult.NotFound;
         }
 
-        long asked = _time.GetTimestamp();
+        long requestTimestamp = _time.GetTimestamp();
         try
         {
             using HttpResponseMessage response = await _client.GetAsync(
                 address, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-            TimeSpan? left = Freshness.LeftOf(response, _time.GetUtcNow(), _time.GetElapsedTime(asked));
+            TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
             return response.StatusCode switch
             {
-                HttpStatusCode.OK => Kept(await TakeAsync(response, cancellationToken), left),
-                HttpStatusCode.NotFound or HttpStatusCode.Gone => Kept(LoadResult.NotFound, left),
+                HttpStatusCode.OK => WithLifetime(await ReadBodyAsync(response, cancellationToken), lifetime),
+                HttpStatusCode.NotFound or HttpStatusCode.Gone => WithLifetime(LoadResult.NotFound, lifetime),
                 _ => LoadResult.Failed(
                     $"The origin responded with {(int)response.StatusCode} {response.ReasonPhrase}."),
             };
@@ -97,7 +97,7 @@ internal sealed class HttpLoader : IDisposable
         }
     }
 
-    private async Task<LoadResult> TakeAsync(HttpResponseMessage response, CancellationToken cancellationToken)
+    private async Task<LoadResult> ReadBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
         if (response.Content.Headers.ContentLength > _maxBytes)
         {
@@ -105,16 +105,16 @@ internal sealed class HttpLoader : IDisposable
         }
 
         await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        using var bytes = new MemoryStream((int)Math.Min(response.Content.Headers.ContentLength ?? 0, FirstBytes));
-        byte[] part = new byte[16 << 10];
-        for (int read; (read = await body.ReadAsync(part, cancellationToken)) > 0;)
+        using var bytes = new MemoryStream((int)Math.Min(response.Content.Headers.ContentLength ?? 0, MaxInitialBufferSize));
+        byte[] chunk = new byte[16 << 10];
+        for (int read; (read = await body.ReadAsync(chunk, cancellationToken)) > 0;)
         {
             if (bytes.Length + read > _maxBytes)
             {
                 return TooLarge();
             }
 
-            bytes.Write(part, 0, read);
+            bytes.Write(chunk, 0, read);
         }
 
         return LoadResult.Found(bytes.GetBuffer().AsMemory(0, (int)bytes.Length));
@@ -122,6 +122,6 @@ internal sealed class HttpLoader : IDisposable
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
 
-    private static LoadResult Kept(LoadResult result, TimeSpan? left) =>
-        left == TimeSpan.Zero ? result with { Keep = false } : result with { TimeToLive = left };
+    private static LoadResult WithLifetime(LoadResult result, TimeSpan? lifetime) =>
+        lifetime == TimeSpan.Zero ? result with { IsCacheable = false } : result with { TimeToLive = lifetime };
 }

@@ -14,16 +14,16 @@ namespace Pinyon.Server.Loaders;
 internal static partial class LinuxFile
 {
     // Constants from fcntl.h, errno.h and linux/stat.h. Their values are the same on x64 and arm64.
-    private const int ReadWithoutWaiting = 0x800 | 0x100 | 0x80000; // O_NONBLOCK | O_NOCTTY | O_CLOEXEC
-    private const int WorkingDirectory = -100;
-    private const int LinkItself = 0x100;
-    private const int HandleItself = 0x1000;
-    private const uint BasicFields = 0x7FF;
-    private const int TypeBits = 0xF000;
-    private const int RegularType = 0x8000;
+    private const int NonBlockingReadFlags = 0x800 | 0x100 | 0x80000; // O_NONBLOCK | O_NOCTTY | O_CLOEXEC
+    private const int AtFdCwd = -100;
+    private const int AtSymlinkNoFollow = 0x100;
+    private const int AtEmptyPath = 0x1000;
+    private const uint StatxBasicStats = 0x7FF;
+    private const int FileTypeMask = 0xF000;
+    private const int RegularFileType = 0x8000;
     private const int NoSuchFile = 2;
     private const int NoSuchDeviceOrAddress = 6;
-    private const int NoSuchDirectory = 20;
+    private const int NotADirectory = 20;
     private const int NameTooLong = 36;
 
     /// <summary>Opens a file of any type for reading without blocking, following symbolic links.</summary>
@@ -31,11 +31,11 @@ internal static partial class LinuxFile
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle Open(string path)
     {
-        SafeFileHandle handle = OpenNative(path, ReadWithoutWaiting);
+        SafeFileHandle handle = OpenNative(path, NonBlockingReadFlags);
         if (!handle.IsInvalid) return handle;
         int error = Marshal.GetLastPInvokeError();
         handle.Dispose();
-        throw FaultOf(error);
+        throw CreateException(error);
     }
 
     /// <summary>
@@ -48,36 +48,36 @@ internal static partial class LinuxFile
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle OpenRegular(string path)
     {
-        FileId? expected = IdOf(WorkingDirectory, path, LinkItself) ?? throw new FileNotFoundException();
+        FileId? expected = GetRegularFileId(AtFdCwd, path, AtSymlinkNoFollow) ?? throw new FileNotFoundException();
         SafeFileHandle handle = Open(path);
 
         // Verify that the opened file is the one that was checked, because the path could have been replaced in
         // between.
-        if (IdOf((int)handle.DangerousGetHandle(), "", HandleItself) == expected) return handle;
+        if (GetRegularFileId((int)handle.DangerousGetHandle(), "", AtEmptyPath) == expected) return handle;
         handle.Dispose();
         throw new FileNotFoundException();
     }
 
     /// <summary>Returns the inode and device number of a file, or null if it is not a regular file.</summary>
-    private static FileId? IdOf(int directory, string path, int flags)
+    private static FileId? GetRegularFileId(int directory, string path, int flags)
     {
         // The buffer receives a struct statx, which has the mode at offset 28, the inode at 32, and the device numbers
         // at 136 and 140.
         Span<byte> fields = stackalloc byte[256];
-        if (StatNative(directory, path, flags, BasicFields, fields) != 0)
+        if (StatNative(directory, path, flags, StatxBasicStats, fields) != 0)
         {
             int error = Marshal.GetLastPInvokeError();
-            throw error == NameTooLong ? new FileNotFoundException() : FaultOf(error);
+            throw error == NameTooLong ? new FileNotFoundException() : CreateException(error);
         }
 
-        return (MemoryMarshal.Read<ushort>(fields[28..]) & TypeBits) == RegularType
+        return (MemoryMarshal.Read<ushort>(fields[28..]) & FileTypeMask) == RegularFileType
             ? new FileId(MemoryMarshal.Read<ulong>(fields[32..]), MemoryMarshal.Read<ulong>(fields[136..]))
             : null;
     }
 
-    private static IOException FaultOf(int error) => error switch
+    private static IOException CreateException(int error) => error switch
     {
-        NoSuchFile or NoSuchDirectory => new FileNotFoundException(),
+        NoSuchFile or NotADirectory => new FileNotFoundException(),
         NoSuchDeviceOrAddress => new IOException("it is a socket or a device, not a file"),
         _ => new IOException(new Win32Exception(error).Message),
     };

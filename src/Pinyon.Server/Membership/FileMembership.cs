@@ -19,7 +19,7 @@ namespace Pinyon.Server.Membership;
 /// seconds.
 /// </para>
 /// </remarks>
-internal sealed partial class FileMembership : IMembership, IDisposable
+internal sealed partial class FileMembership : IMembershipProvider, IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -27,17 +27,17 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     /// How long the file must be unchanged before its contents take effect. This is two polling intervals minus a
     /// tolerance for early timers, so three consecutive reads must agree.
     /// </summary>
-    private static readonly TimeSpan Settled = (2 * Interval) - TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SettleTime = (2 * Interval) - TimeSpan.FromMilliseconds(100);
 
     private readonly string _path;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly MutableMembership _list;
+    private readonly MutableMembership _membership;
     private readonly ITimer _timer;
-    private readonly Lock _reading = new();
-    private Parsed<byte[]>? _content;
-    private long _since;
-    private string _faults = "";
+    private readonly Lock _pollLock = new();
+    private Parsed<byte[]>? _lastContent;
+    private long _unchangedSince;
+    private string _lastErrors = "";
 
     /// <summary>Creates the provider and starts polling the file.</summary>
     /// <param name="path">The path of the member file.</param>
@@ -51,50 +51,50 @@ internal sealed partial class FileMembership : IMembership, IDisposable
         _path = path;
         _time = time;
         _logger = logger;
-        _list = new MutableMembership(members);
-        _timer = time.CreateTimer(static file => ((FileMembership)file!).Read(), this, Interval, Interval);
+        _membership = new MutableMembership(members);
+        _timer = time.CreateTimer(static file => ((FileMembership)file!).Poll(), this, Interval, Interval);
     }
 
     /// <inheritdoc/>
-    public MembershipSnapshot Current => _list.Current;
+    public MembershipSnapshot Current => _membership.Current;
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
-        _list.WatchAsync(cancellationToken);
+        _membership.WatchAsync(cancellationToken);
 
     /// <summary>Stops polling the member file.</summary>
     public void Dispose() => _timer.Dispose();
 
-    private void Read()
+    private void Poll()
     {
-        if (!_reading.TryEnter()) return; // The previous poll is still running.
+        if (!_pollLock.TryEnter()) return; // The previous poll is still running.
         try
         {
             Parsed<byte[]> content = SmallFile.Read(_path);
             if (!HasSettled(content)) return;
             Parsed<ImmutableArray<Member>> members = MemberFile.Parse(content, _path);
-            if (Tell(members.Problems)) Publish(members.Value);
+            if (ReportErrors(members.Problems)) Publish(members.Value);
         }
-        catch (Exception fault)
+        catch (Exception exception)
         {
             // An unhandled exception in a timer callback would terminate the process.
-            Report(fault);
+            TryLogException(exception);
         }
         finally
         {
-            _reading.Exit();
+            _pollLock.Exit();
         }
     }
 
     /// <summary>
     /// Returns true if the file's contents, or the error from reading it, have been unchanged for at least
-    /// <see cref="Settled"/>.
+    /// <see cref="SettleTime"/>.
     /// </summary>
     private bool HasSettled(Parsed<byte[]> content)
     {
-        if (_content is { } last && IsSame(content, last)) return _time.GetElapsedTime(_since) >= Settled;
-        _content = content;
-        _since = _time.GetTimestamp();
+        if (_lastContent is { } last && IsSame(content, last)) return _time.GetElapsedTime(_unchangedSince) >= SettleTime;
+        _lastContent = content;
+        _unchangedSince = _time.GetTimestamp();
         return false;
     }
 
@@ -103,19 +103,19 @@ internal sealed partial class FileMembership : IMembership, IDisposable
 
     /// <summary>Logs the file's validation errors, unless they are the same as at the previous poll.</summary>
     /// <returns>True if there are no errors, so that the file can be used.</returns>
-    private bool Tell(ImmutableArray<string> problems)
+    private bool ReportErrors(ImmutableArray<string> problems)
     {
         string errors = string.Join("; ", problems);
-        if (errors != _faults && errors.Length > 0) LogFault(_logger, MemberSettings.MembersFile.Flag, errors);
-        _faults = errors;
+        if (errors != _lastErrors && errors.Length > 0) LogInvalidFile(_logger, MemberSettings.MembersFile.Flag, errors);
+        _lastErrors = errors;
         return errors.Length == 0;
     }
 
-    private void Report(Exception fault)
+    private void TryLogException(Exception exception)
     {
         try
         {
-            LogFailed(_logger, _path, fault);
+            LogFailed(_logger, _path, exception);
         }
         catch (Exception)
         {
@@ -127,7 +127,7 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     {
         var snapshot = new MembershipSnapshot(members);
         if (snapshot.Members.SequenceEqual(Current.Members)) return;
-        _list.Set(snapshot);
+        _membership.Set(snapshot);
         LogMembers(_logger, _path, members.Length);
     }
 
@@ -135,8 +135,8 @@ internal sealed partial class FileMembership : IMembership, IDisposable
     private static partial void LogMembers(ILogger logger, string path, int count);
 
     [LoggerMessage(21, LogLevel.Warning, "{Flag} {Errors}. The member list is unchanged until the file is fixed.")]
-    private static partial void LogFault(ILogger logger, string flag, string errors);
+    private static partial void LogInvalidFile(ILogger logger, string flag, string errors);
 
     [LoggerMessage(22, LogLevel.Error, "Failed to read the member file {Path}. Retrying in one second.")]
-    private static partial void LogFailed(ILogger logger, string path, Exception fault);
+    private static partial void LogFailed(ILogger logger, string path, Exception exception);
 }

@@ -5,25 +5,25 @@ namespace Pinyon.Server.Shell;
 /// when the user quits or the input ends.
 /// </summary>
 internal sealed class NodeShell(
-    Terminal terminal, ShellCommands commands, IHostApplicationLifetime lifetime, TimeProvider time) : ICompanion
+    Terminal terminal, ShellInterpreter commands, IHostApplicationLifetime lifetime, TimeProvider time) : IServerTask
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
     // Run on another thread and stop waiting on cancellation. A terminal write blocks while nobody reads the output,
     // and that must not prevent the server from stopping.
     public Task RunAsync(CancellationToken cancellationToken) => Task
-        .WhenAll(Task.Run(() => ReadAsync(cancellationToken), cancellationToken), BeatAsync(cancellationToken))
+        .WhenAll(Task.Run(() => RunCommandLoopAsync(cancellationToken), cancellationToken), RunHeartbeatLoopAsync(cancellationToken))
         .WaitAsync(cancellationToken);
 
-    private async Task ReadAsync(CancellationToken cancellationToken)
+    private async Task RunCommandLoopAsync(CancellationToken cancellationToken)
     {
         try
         {
-            if (terminal.IsScreen) Show("This terminal runs a Pinyon node. Type help to list the commands.");
+            if (terminal.IsInteractive) Print("This terminal runs a Pinyon node. Type help to list the commands.");
             while (await terminal.ReadLineAsync(commands.Prompt, cancellationToken) is { } line
-                && await commands.RunAsync(line, cancellationToken) is { } answer)
+                && await commands.RunAsync(line, cancellationToken) is { } output)
             {
-                if (answer.Length > 0) Show(answer);
+                if (output.Length > 0) Print(output);
             }
         }
         finally
@@ -32,14 +32,14 @@ internal sealed class NodeShell(
         }
     }
 
-    private async Task BeatAsync(CancellationToken cancellationToken)
+    private async Task RunHeartbeatLoopAsync(CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(HeartbeatInterval, time);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            if (commands.ShowsHeartbeats) Show(await commands.HeartbeatAsync(cancellationToken));
+            if (commands.ShowsHeartbeats) Print(await commands.HeartbeatAsync(cancellationToken));
         }
     }
 
-    private void Show(string text) => terminal.WriteLine(Printable.Of(text, kept: "\n\t"));
+    private void Print(string text) => terminal.WriteLine(ControlCharacters.Escape(text, allowed: "\n\t"));
 }

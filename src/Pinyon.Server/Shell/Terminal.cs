@@ -17,7 +17,7 @@ internal sealed class Terminal : TextWriter
     /// The maximum length of an input line in characters. A longer line is truncated to one character more than this,
     /// so that the shell can detect and reject it.
     /// </summary>
-    public const int MaxLine = 1 << 20;
+    public const int MaxLineLength = 1 << 20;
 
     private const string Erase = "\r\e[K", SaveCursor = "\e7", RestoreCursor = "\e8";
     private const string NoWrap = "\e[?7l", Wrap = "\e[?7h";
@@ -33,7 +33,7 @@ internal sealed class Terminal : TextWriter
     /// <summary>
     /// Whether both standard input and standard output are a terminal, as opposed to a pipe or a file.
     /// </summary>
-    public bool IsScreen { get; } = !Console.IsInputRedirected && !Console.IsOutputRedirected;
+    public bool IsInteractive { get; } = !Console.IsInputRedirected && !Console.IsOutputRedirected;
 
     public override Encoding Encoding => _output.Encoding;
 
@@ -60,7 +60,7 @@ internal sealed class Terminal : TextWriter
     {
         try
         {
-            if (IsScreen) SetPrompt(prompt);
+            if (IsInteractive) SetPrompt(prompt);
 
             // A console read cannot be cancelled, so run it on a dedicated thread. On cancellation, that thread is
             // abandoned until the process exits.
@@ -68,13 +68,13 @@ internal sealed class Terminal : TextWriter
                 .StartNew(ReadLine, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
                 .WaitAsync(cancellationToken);
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             return null; // Treat a closed terminal or unreadable input as the end of the input.
         }
         finally
         {
-            if (IsScreen) SetPrompt(null);
+            if (IsInteractive) SetPrompt(null);
         }
     }
 
@@ -92,30 +92,30 @@ internal sealed class Terminal : TextWriter
         {
             try
             {
-                _output.Write(_prompt is null ? value : Erase + value + Typed());
+                _output.Write(_prompt is null ? value : Erase + value + RenderInputLine());
             }
-            catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+            catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
             {
                 // The terminal has been closed. Ignore the error, because the node still has to migrate its entries.
             }
         }
     }
 
-    private string? ReadLine() => IsScreen ? ReadKeys() : ReadCharacters();
+    private string? ReadLine() => IsInteractive ? ReadEditedLine() : ReadRedirectedLine();
 
-    private static string? ReadCharacters()
+    private static string? ReadRedirectedLine()
     {
         var line = new StringBuilder();
         int next;
         while ((next = Console.In.Read()) is not (-1 or '\n'))
         {
-            if (line.Length <= MaxLine) line.Append((char)next);
+            if (line.Length <= MaxLineLength) line.Append((char)next);
         }
 
         return next == -1 && line.Length == 0 ? null : line.ToString();
     }
 
-    private string? ReadKeys()
+    private string? ReadEditedLine()
     {
         while (true)
         {
@@ -126,12 +126,12 @@ internal sealed class Terminal : TextWriter
                 if (key is { Key: ConsoleKey.D, Modifiers: ConsoleModifiers.Control } && length == 0) return null;
                 if (key.Key is ConsoleKey.Enter)
                 {
-                    string line = _editor.Enter();
+                    string line = _editor.Submit();
                     WriteLine(_prompt + line);
                     return line;
                 }
 
-                if (length <= MaxLine) _editor.Press(key);
+                if (length <= MaxLineLength) _editor.HandleKey(key);
                 Write("");
             }
         }
@@ -148,13 +148,13 @@ internal sealed class Terminal : TextWriter
 
     // Returns the escape sequences that draw the prompt and the input line. A long line scrolls within one row, so that
     // it can be erased again. Non-ASCII characters are assumed to be two columns wide.
-    private string Typed()
+    private string RenderInputLine()
     {
         string left = _prompt + _editor.Left;
         int start = left.Length;
-        for (int room = Console.WindowWidth is > 0 and int width ? width : 80; start > 0 && room > 2; start--)
+        for (int freeColumns = Console.WindowWidth is > 0 and int width ? width : 80; start > 0 && freeColumns > 2; start--)
         {
-            room -= char.IsAscii(left[start - 1]) ? 1 : 2;
+            freeColumns -= char.IsAscii(left[start - 1]) ? 1 : 2;
         }
 
         return NoWrap + left[start..] + SaveCursor + _editor.Right + RestoreCursor + Wrap;

@@ -8,30 +8,30 @@ namespace Pinyon.Server.Supervision;
 /// </summary>
 internal static class HealthProbe
 {
-    private const int MaxAnswerBytes = 16 << 10;
+    private const int MaxResponseBytes = 16 << 10;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
     /// <returns>True if the node is ready.</returns>
     [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
     [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
-    public static async Task<bool> AskAsync(Uri health, TextWriter output)
+    public static async Task<bool> CheckAsync(Uri healthUrl, TextWriter output)
     {
         using var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
         handler.SslOptions.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
-        using var client = new HttpClient(handler) { Timeout = Patience };
-        client.MaxResponseContentBufferSize = MaxAnswerBytes;
+        using var client = new HttpClient(handler) { Timeout = RequestTimeout };
+        client.MaxResponseContentBufferSize = MaxResponseBytes;
         try
         {
-            using HttpResponseMessage answer = await client.GetAsync(health);
-            await output.WriteLineAsync((await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync()).Trim());
+            using HttpResponseMessage response = await client.GetAsync(healthUrl);
+            await output.WriteLineAsync((await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync()).Trim());
             return true;
         }
-        catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
+        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
         {
-            string reason = fault is HttpRequestException ? fault.Message : $"no response in {Patience.TotalSeconds} s";
-            await output.WriteLineAsync($"No node is ready at {health}: {reason.TrimEnd('.')}.");
+            string reason = exception is HttpRequestException ? exception.Message : $"no response in {RequestTimeout.TotalSeconds} s";
+            await output.WriteLineAsync($"No node is ready at {healthUrl}: {reason.TrimEnd('.')}.");
             return false;
         }
     }

@@ -15,20 +15,20 @@ namespace Pinyon.Server.Supervision;
 /// </remarks>
 internal sealed partial class SystemdNotifier : IDisposable
 {
-    private const int SignsPerPeriod = 3;
+    private const int KeepAlivesPerTimeout = 3;
 
-    private readonly string _socket;
+    private readonly string _socketPath;
     private readonly ILogger _logger;
     private readonly ITimer? _watchdog;
     private bool _hasFailed;
 
     private SystemdNotifier(string socket, IHostApplicationLifetime lifetime, ILogger logger)
     {
-        _socket = socket;
+        _socketPath = socket;
         _logger = logger;
         lifetime.ApplicationStarted.Register(() => Send("READY=1"u8));
         lifetime.ApplicationStopping.Register(() => Send("STOPPING=1"u8));
-        if (WatchdogInterval() is { } interval)
+        if (GetWatchdogInterval() is { } interval)
         {
             _watchdog = TimeProvider.System.CreateTimer(_ => Send("WATCHDOG=1"u8), null, interval, interval);
         }
@@ -45,15 +45,15 @@ internal sealed partial class SystemdNotifier : IDisposable
 
     public void Dispose() => _watchdog?.Dispose();
 
-    private static TimeSpan? WatchdogInterval()
+    private static TimeSpan? GetWatchdogInterval()
     {
-        bool isWatched = (NumberIn("WATCHDOG_PID") ?? Environment.ProcessId) == Environment.ProcessId;
-        return isWatched && NumberIn("WATCHDOG_USEC") is > 0 and long microseconds
-            ? TimeSpan.FromMilliseconds(Math.Clamp(microseconds / 1000 / SignsPerPeriod, 1, int.MaxValue))
+        bool isWatched = (ReadEnvironmentNumber("WATCHDOG_PID") ?? Environment.ProcessId) == Environment.ProcessId;
+        return isWatched && ReadEnvironmentNumber("WATCHDOG_USEC") is > 0 and long microseconds
+            ? TimeSpan.FromMilliseconds(Math.Clamp(microseconds / 1000 / KeepAlivesPerTimeout, 1, int.MaxValue))
             : null;
     }
 
-    private static long? NumberIn(string variable) =>
+    private static long? ReadEnvironmentNumber(string variable) =>
         long.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out long number)
             ? number
             : null;
@@ -64,12 +64,12 @@ internal sealed partial class SystemdNotifier : IDisposable
         {
             using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
             socket.SendTimeout = 1000;
-            socket.Connect(new UnixDomainSocketEndPoint(_socket[0] == '@' ? $"\0{_socket[1..]}" : _socket));
+            socket.Connect(new UnixDomainSocketEndPoint(_socketPath[0] == '@' ? $"\0{_socketPath[1..]}" : _socketPath));
             socket.Send(state);
         }
-        catch (Exception fault) when (fault is SocketException or ArgumentException)
+        catch (Exception exception) when (exception is SocketException or ArgumentException)
         {
-            if (!Interlocked.Exchange(ref _hasFailed, true)) LogFailed(_logger, _socket, fault.Message);
+            if (!Interlocked.Exchange(ref _hasFailed, true)) LogFailed(_logger, _socketPath, exception.Message);
         }
     }
 

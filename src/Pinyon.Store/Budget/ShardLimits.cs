@@ -15,7 +15,7 @@ namespace Pinyon.Store.Budget;
 /// <param name="MaxEntries">The maximum number of entries in the shard, or 0 for as many as fit.</param>
 /// <param name="ShardBits">The number of top bits of a key's hash that select the shard.</param>
 /// <param name="Eviction">The shard's eviction policy.</param>
-/// <param name="FloorBytes">
+/// <param name="WatermarkBytes">
 /// The shard's share of the memory that the store's tombstone watermarks use, in bytes.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
@@ -25,7 +25,7 @@ internal readonly record struct ShardLimits(
     long MaxEntries,
     int ShardBits,
     EvictionPolicyKind Eviction = EvictionPolicyKind.Lru,
-    long FloorBytes = 0)
+    long WatermarkBytes = 0)
 {
     /// <summary>
     /// The smallest page size of the slab allocator, in bytes. Small shards use this size, and larger shards use up to
@@ -40,11 +40,11 @@ internal readonly record struct ShardLimits(
     /// </summary>
     public const long MaxRegionBytes = 15L << 30;
 
-    private const int TombstoneShare = 64;
-    private const int SmallestEntry = 24;
-    private const int SmallEntry = 64;
-    private const int WantedPages = 2048;
-    private const int CommonEntry = 512;
+    private const int TombstoneBudgetDivisor = 64;
+    private const int MinEntryBytes = 24;
+    private const int SmallEntryBytes = 64;
+    private const int TargetPageCount = 2048;
+    private const int TypicalEntryBytes = 512;
     // Estimated size of the shard's managed objects and the first page of its index directory.
     private const int ObjectBytes = 8 << 10;
 
@@ -52,27 +52,27 @@ internal readonly record struct ShardLimits(
     /// Write options that give an entry every optional header section. Used to compute the largest size that an entry
     /// with a given key and value can have.
     /// </summary>
-    public static WriteOptions AllBlocks => new(Version: 1, Flags: 1, ExpiresAt: 1, Idle: 1);
+    public static WriteOptions AllSections => new(Version: 1, Flags: 1, ExpiresAt: 1, TimeToIdle: 1);
 
     public int PageBytes => (int)Math.Clamp(
-        (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / WantedPages)), MinPageBytes, MaxPageBytes);
+        (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / TargetPageCount)), MinPageBytes, MaxPageBytes);
 
     /// <summary>The shard's fixed memory overhead in bytes, which it uses even when it has no entries.</summary>
     public long FixedBytes =>
-        ObjectBytes + FloorBytes + TimerWheel.Bytes + HitRing.Bytes + HotKeySketch.Bytes
+        ObjectBytes + WatermarkBytes + TimerWheel.Bytes + ReadBuffer.Bytes + HotKeySketch.Bytes
             + BudgetBytes / PageBytes * Unsafe.SizeOf<PageState>();
 
     /// <summary>The maximum memory that the shard's tombstones may use in total, in bytes.</summary>
-    public long TombstoneBytes => BudgetBytes / TombstoneShare;
+    public long MaxTombstoneBytes => BudgetBytes / TombstoneBudgetDivisor;
 
     /// <summary>
     /// The estimated number of entries in the shard, which sets the initial size of the eviction policy's tables. The
     /// tables can grow within the budget.
     /// </summary>
     public long ExpectedEntries =>
-        MaxEntries > 0 ? Math.Min(MaxEntries, BudgetBytes / SmallEntry) : Math.Max(1, BudgetBytes / CommonEntry);
+        MaxEntries > 0 ? Math.Min(MaxEntries, BudgetBytes / SmallEntryBytes) : Math.Max(1, BudgetBytes / TypicalEntryBytes);
 
-    public int Pages => (int)((BudgetBytes - FixedBytes) / PageBytes);
+    public int PageCount => (int)((BudgetBytes - FixedBytes) / PageBytes);
 
     /// <summary>
     /// The address space to reserve for the index directory, in bytes. It is enough for a shard that is full of the
@@ -80,7 +80,7 @@ internal readonly record struct ShardLimits(
     /// </summary>
     public long DirectoryBytes => Math.Max(
         MinPageBytes,
-        (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / SmallestEntry / (IndexGroup.MaxEntries / 2)))
+        (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / MinEntryBytes / (BucketGroup.MaxEntries / 2)))
             * sizeof(ulong) * 8);
 
     /// <summary>
@@ -89,7 +89,7 @@ internal readonly record struct ShardLimits(
     public bool CanHold(int keyLength, int valueLength)
     {
         if (FixedBytes >= BudgetBytes) return false;
-        var classes = new SizeClasses(PageBytes, Pages);
-        return EntryShape.Of(keyLength, valueLength, AllBlocks, classes).Spread(classes).FitsAlone(Pages);
+        var classes = new SizeClasses(PageBytes, PageCount);
+        return EntryShape.Create(keyLength, valueLength, AllSections, classes).PlanBlocks(classes).FitsInEmptyShard(PageCount);
     }
 }

@@ -44,21 +44,21 @@ internal static class EntryLayout
     /// <summary>
     /// The byte offset of an entry's 32-bit header. The header's top four bits are reserved for the eviction policy.
     /// </summary>
-    public const int Header = 0;
+    public const int HeaderOffset = 0;
 
     /// <summary>The byte offset of an entry's 64-bit version, which is aligned to four bytes only.</summary>
-    public const int Version = 4;
+    public const int VersionOffset = 4;
 
     /// <summary>The byte offset of the 32-bit link to the previous entry in the eviction policy's queue.</summary>
-    public const int Previous = 12;
+    public const int PreviousOffset = 12;
 
     /// <summary>The byte offset of the 32-bit link to the next entry in the eviction policy's queue.</summary>
-    public const int Next = 16;
+    public const int NextOffset = 16;
 
     /// <summary>
     /// The byte offset at which an entry's optional sections start. The key and the value follow those sections.
     /// </summary>
-    public const int Rest = 20;
+    public const int SectionsOffset = 20;
 
     /// <summary>
     /// The shift that converts a 32-bit entry reference to a byte offset. References count in units of four bytes.
@@ -66,39 +66,39 @@ internal static class EntryLayout
     public const int UnitBits = PageRegion.UnitBits;
 
     /// <summary>The maximum length of a value in any store, in bytes.</summary>
-    public const int MaxValue = 64 << 20;
+    public const int MaxValueLength = 64 << 20;
 
     /// <summary>The position of the lowest of the eviction policy's bits in the entry header.</summary>
     public const int PolicyShift = 28;
 
     public const int KeyLengthShift = 14;
-    public const int MaxShortValue = (1 << KeyLengthShift) - 1;
-    public const int MaxShortKey = 255;
+    public const int MaxCompactValueLength = (1 << KeyLengthShift) - 1;
+    public const int MaxCompactKeyLength = 255;
 
     public const int StateShift = 22;
-    public const int Long = 1;
-    public const int Times = 2;
-    public const int Idle = 4;
-    public const int Flags = 8;
-    public const int Mark = 16;
-    public const int Tombstone = 32;
+    public const int ExtendedSection = 1;
+    public const int TimerSection = 2;
+    public const int IdleSection = 4;
+    public const int FlagsSection = 8;
+    public const int MarkedBit = 16;
+    public const int TombstoneBit = 32;
     public const int StateMask = 63;
 
-    public const int LongBytes = 12;
-    public const int TimesBytes = 16;
+    public const int ExtendedBytes = 12;
+    public const int TimerBytes = 16;
     public const int IdleBytes = 16;
     public const int FlagsBytes = 4;
 
     /// <summary>The byte offset of the key length within an entry's extended section.</summary>
-    public const int LongKeyLength = 4;
-    public const int LongPiece = 8;
+    public const int ExtendedKeyLengthOffset = 4;
+    public const int FirstSegmentOffset = 8;
 
     /// <summary>
     /// The size in bytes of a segment's header, which holds the links to the next and previous segments and precedes
     /// the data.
     /// </summary>
-    public const int PieceHead = 8;
-    public const int PieceBefore = 4;
+    public const int SegmentHeaderBytes = 8;
+    public const int PreviousSegmentOffset = 4;
 
     /// <summary>
     /// A lookup table from an entry's state bits to the byte offset of its payload (key and value). The marked and
@@ -116,5 +116,5 @@ internal static class EntryLayout
     /// Returns the byte offset of an optional section within an entry. Sections are stored in the order of their state
     /// bits.
     /// </summary>
-    public static int BlockOffset(int state, int block) => PayloadOffsets[state & (block - 1)];
+    public static int GetSectionOffset(int state, int section) => PayloadOffsets[state & (section - 1)];
 }

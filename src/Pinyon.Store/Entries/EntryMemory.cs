@@ -16,10 +16,10 @@ namespace Pinyon.Store.Entries;
 /// </remarks>
 /// <param name="memory">The shard's address range. Entry references are offsets from its start.</param>
 /// <param name="classes">The block sizes, which determine how large payloads are split into segments.</param>
-internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes)
+internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses classes)
 {
     private readonly byte* _origin = memory.Start;
-    private readonly uint _end =
+    private readonly uint _referenceLimit =
         (uint)Math.Min((memory.Length - PageRegion.GuardBytes) >> EntryLayout.UnitBits, uint.MaxValue);
 
     public byte* Origin => _origin;
@@ -30,78 +30,78 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     /// The address range that contains the entries. Holding this reference keeps the range mapped for the lifetime of
     /// this object.
     /// </summary>
-    public Reservation Memory => memory;
+    public VirtualMemoryRange Memory => memory;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public byte* At(uint reference) => _origin + ((nuint)reference << EntryLayout.UnitBits);
+    public byte* GetAddress(uint reference) => _origin + ((nuint)reference << EntryLayout.UnitBits);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsWithin(uint reference) => reference < _end;
+    public bool IsInRange(uint reference) => reference < _referenceLimit;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public uint Header(uint entry) => *(uint*)At(entry);
+    public uint Header(uint entry) => *(uint*)GetAddress(entry);
 
-    public ref ulong Version(uint entry) => ref Unsafe.AsRef<ulong>(At(entry) + EntryLayout.Version);
+    public ref ulong Version(uint entry) => ref Unsafe.AsRef<ulong>(GetAddress(entry) + EntryLayout.VersionOffset);
 
     /// <summary>
     /// Returns a reference to the entry's expiration time, in milliseconds. The entry must have a timer section.
     /// </summary>
-    public ref long EndsAt(uint entry) => ref Unsafe.AsRef<long>(Block(entry, EntryLayout.Times));
+    public ref long ExpirationTime(uint entry) => ref Unsafe.AsRef<long>(GetSection(entry, EntryLayout.TimerSection));
 
     /// <summary>
     /// Returns a reference to the link to the next entry in the same timer wheel bucket. The entry must have a timer
     /// section.
     /// </summary>
-    public ref uint NextInSlot(uint entry) => ref *(uint*)(Block(entry, EntryLayout.Times) + 8);
+    public ref uint NextInBucket(uint entry) => ref *(uint*)(GetSection(entry, EntryLayout.TimerSection) + 8);
 
-    public ref uint PreviousInSlot(uint entry) => ref *(uint*)(Block(entry, EntryLayout.Times) + 12);
+    public ref uint PreviousInBucket(uint entry) => ref *(uint*)(GetSection(entry, EntryLayout.TimerSection) + 12);
 
     /// <summary>
     /// Returns a reference to the link to the entry's first segment, which is 0 if there are no segments. The entry
     /// must have an extended section.
     /// </summary>
-    public ref uint FirstPiece(uint entry) =>
-        ref *(uint*)(Block(entry, EntryLayout.Long) + EntryLayout.LongPiece);
+    public ref uint FirstSegment(uint entry) =>
+        ref *(uint*)(GetSection(entry, EntryLayout.ExtendedSection) + EntryLayout.FirstSegmentOffset);
 
-    public ref uint NextPiece(uint piece) => ref *(uint*)At(piece);
+    public ref uint NextSegment(uint segment) => ref *(uint*)GetAddress(segment);
 
-    public ref uint BeforePiece(uint piece) => ref *(uint*)(At(piece) + EntryLayout.PieceBefore);
+    public ref uint PreviousSegment(uint segment) => ref *(uint*)(GetAddress(segment) + EntryLayout.PreviousSegmentOffset);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static int StateOf(uint header) => (int)(header >> EntryLayout.StateShift) & EntryLayout.StateMask;
+    public static int GetState(uint header) => (int)(header >> EntryLayout.StateShift) & EntryLayout.StateMask;
 
     /// <summary>Returns whether the entry is a tombstone, the record of a removed key.</summary>
-    public bool IsTombstone(uint entry) => (StateOf(Header(entry)) & EntryLayout.Tombstone) != 0;
+    public bool IsTombstone(uint entry) => (GetState(Header(entry)) & EntryLayout.TombstoneBit) != 0;
 
     /// <summary>
     /// Reads the entry's key length, value length and state bits. If the block was reused concurrently, the result is
     /// arbitrary and may have negative lengths.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public EntryShape Shape(uint entry)
+    public EntryShape ReadShape(uint entry)
     {
         uint header = Header(entry);
-        int state = StateOf(header);
-        if ((state & EntryLayout.Long) == 0)
+        int state = GetState(header);
+        if ((state & EntryLayout.ExtendedSection) == 0)
         {
             return new(
-                (int)(header >> EntryLayout.KeyLengthShift) & EntryLayout.MaxShortKey,
-                (int)header & EntryLayout.MaxShortValue,
+                (int)(header >> EntryLayout.KeyLengthShift) & EntryLayout.MaxCompactKeyLength,
+                (int)header & EntryLayout.MaxCompactValueLength,
                 state);
         }
 
-        byte* block = At(entry) + EntryLayout.Rest;
-        return new(*(ushort*)(block + EntryLayout.LongKeyLength), *(int*)block, state);
+        byte* section = GetAddress(entry) + EntryLayout.SectionsOffset;
+        return new(*(ushort*)(section + EntryLayout.ExtendedKeyLengthOffset), *(int*)section, state);
     }
 
     /// <summary>Reads the entry's metadata: value length, version, flags and expiration.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public EntryInfo Info(uint entry, EntryShape shape)
+    public EntryInfo ReadInfo(uint entry, EntryShape shape)
     {
-        ulong version = Unsafe.ReadUnaligned<ulong>(At(entry) + EntryLayout.Version);
-        return (shape.State & ~EntryLayout.Long) == 0
+        ulong version = Unsafe.ReadUnaligned<ulong>(GetAddress(entry) + EntryLayout.VersionOffset);
+        return (shape.State & ~EntryLayout.ExtendedSection) == 0
             ? new EntryInfo(shape.ValueLength, version, 0, 0, 0)
-            : FullInfo(entry, shape, version);
+            : ReadFullInfo(entry, shape, version);
     }
 
     /// <summary>
@@ -109,8 +109,8 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     /// expire.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public long EndOf(uint entry) =>
-        (StateOf(Header(entry)) & EntryLayout.Times) == 0 ? long.MaxValue : EndsAt(entry);
+    public long GetExpirationOrNever(uint entry) =>
+        (GetState(Header(entry)) & EntryLayout.TimerSection) == 0 ? long.MaxValue : ExpirationTime(entry);
 
     /// <summary>
     /// Returns whether the entry's key equals <paramref name="key"/>. Safe to call with an invalid reference, in which
@@ -119,8 +119,8 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool HasKey(uint entry, scoped ReadOnlySpan<byte> key)
     {
-        if (entry == 0 || !IsWithin(entry)) return false;
-        byte* start = At(entry);
+        if (entry == 0 || !IsInRange(entry)) return false;
+        byte* start = GetAddress(entry);
         if (Sse.IsSupported)
         {
             // Prefetch the following cache lines, because the caller will probably read the value next.
@@ -129,9 +129,9 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
         }
 
         uint header = *(uint*)start;
-        int state = StateOf(header);
-        if ((state & EntryLayout.Long) != 0) return HasLongKey(entry, key);
-        int length = (int)(header >> EntryLayout.KeyLengthShift) & EntryLayout.MaxShortKey;
+        int state = GetState(header);
+        if ((state & EntryLayout.ExtendedSection) != 0) return HasExtendedKey(entry, key);
+        int length = (int)(header >> EntryLayout.KeyLengthShift) & EntryLayout.MaxCompactKeyLength;
         return length == key.Length
             && AreEqual(
                 start + Unsafe.Add(ref MemoryMarshal.GetReference(EntryLayout.PayloadOffsets), state),
@@ -160,8 +160,8 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     /// extended section.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void CopyShortValue(uint entry, EntryShape shape, Span<byte> target) =>
-        new ReadOnlySpan<byte>(At(entry) + shape.PayloadOffset + shape.KeyLength, target.Length).CopyTo(target);
+    public void CopyCompactValue(uint entry, EntryShape shape, Span<byte> target) =>
+        new ReadOnlySpan<byte>(GetAddress(entry) + shape.PayloadOffset + shape.KeyLength, target.Length).CopyTo(target);
 
     /// <summary>
     /// Copies the first bytes of the entry's value until <paramref name="target"/> is full, following segments if
@@ -171,9 +171,9 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     public bool TryCopyValue(uint entry, in EntryShape shape, Span<byte> target)
     {
         if (target.IsEmpty) return true;
-        if (!shape.Has(EntryLayout.Long))
+        if (!shape.Has(EntryLayout.ExtendedSection))
         {
-            CopyShortValue(entry, shape, target);
+            CopyCompactValue(entry, shape, target);
             return true;
         }
 
@@ -183,96 +183,96 @@ internal sealed unsafe class EntryMemory(Reservation memory, SizeClasses classes
     }
 
     /// <summary>Recomputes the hash of the entry's key from the stored key bytes.</summary>
-    public ulong HashOf(uint entry)
+    public ulong ComputeHash(uint entry)
     {
-        EntryShape shape = Shape(entry);
+        EntryShape shape = ReadShape(entry);
         var payload = new PayloadReader(this, entry, in shape);
-        ReadOnlySpan<byte> key = payload.Next(shape.KeyLength);
-        return key.Length == shape.KeyLength ? KeyHash.Of(key) : HashOfLongKey(entry, in shape);
+        ReadOnlySpan<byte> key = payload.ReadNext(shape.KeyLength);
+        return key.Length == shape.KeyLength ? KeyHash.Compute(key) : ComputeSegmentedKeyHash(entry, in shape);
     }
 
     /// <summary>
     /// Writes the entry's header, version and optional sections. Does not write the eviction policy's links, the timer
     /// wheel's links or the payload.
     /// </summary>
-    public void WriteHead(uint entry, in EntryShape shape, scoped in WriteOptions options, long endsAt)
+    public void WriteHeader(uint entry, in EntryShape shape, scoped in WriteOptions options, long expirationTime)
     {
-        byte* start = At(entry);
-        bool isLong = shape.Has(EntryLayout.Long);
+        byte* start = GetAddress(entry);
+        bool isExtended = shape.Has(EntryLayout.ExtendedSection);
         uint policy = Header(entry) >> EntryLayout.PolicyShift;
         *(uint*)start = (policy << EntryLayout.PolicyShift)
             | ((uint)shape.State << EntryLayout.StateShift)
-            | (isLong ? 0 : ((uint)shape.KeyLength << EntryLayout.KeyLengthShift) | (uint)shape.ValueLength);
-        Unsafe.WriteUnaligned(start + EntryLayout.Version, options.Version);
-        if (isLong)
+            | (isExtended ? 0 : ((uint)shape.KeyLength << EntryLayout.KeyLengthShift) | (uint)shape.ValueLength);
+        Unsafe.WriteUnaligned(start + EntryLayout.VersionOffset, options.Version);
+        if (isExtended)
         {
-            *(int*)(start + EntryLayout.Rest) = shape.ValueLength;
-            *(uint*)(start + EntryLayout.Rest + EntryLayout.LongKeyLength) = (uint)shape.KeyLength;
+            *(int*)(start + EntryLayout.SectionsOffset) = shape.ValueLength;
+            *(uint*)(start + EntryLayout.SectionsOffset + EntryLayout.ExtendedKeyLengthOffset) = (uint)shape.KeyLength;
         }
 
-        if (shape.Has(EntryLayout.Times)) Unsafe.WriteUnaligned(Block(entry, EntryLayout.Times), endsAt);
-        if (shape.Has(EntryLayout.Idle)) WriteIdle(entry, options.ExpiresAt, options.Idle);
-        if (shape.Has(EntryLayout.Flags)) *(uint*)Block(entry, EntryLayout.Flags) = options.Flags;
+        if (shape.Has(EntryLayout.TimerSection)) Unsafe.WriteUnaligned(GetSection(entry, EntryLayout.TimerSection), expirationTime);
+        if (shape.Has(EntryLayout.IdleSection)) WriteIdle(entry, options.ExpiresAt, options.TimeToIdle);
+        if (shape.Has(EntryLayout.FlagsSection)) *(uint*)GetSection(entry, EntryLayout.FlagsSection) = options.Flags;
     }
 
     private void WriteIdle(uint entry, long expiresAt, long idle)
     {
-        byte* block = Block(entry, EntryLayout.Idle);
-        Unsafe.WriteUnaligned(block, expiresAt);
-        Unsafe.WriteUnaligned(block + 8, idle);
+        byte* section = GetSection(entry, EntryLayout.IdleSection);
+        Unsafe.WriteUnaligned(section, expiresAt);
+        Unsafe.WriteUnaligned(section + 8, idle);
     }
 
     // Hashes a key that spans several segments by copying it to a temporary buffer. Such a key has tens of kilobytes,
     // so the copy adds little to the cost.
-    private ulong HashOfLongKey(uint entry, in EntryShape shape)
+    private ulong ComputeSegmentedKeyHash(uint entry, in EntryShape shape)
     {
         byte[] key = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
         _ = new PayloadReader(this, entry, in shape).TryCopyTo(key.AsSpan(0, shape.KeyLength));
-        ulong hash = KeyHash.Of(key.AsSpan(0, shape.KeyLength));
+        ulong hash = KeyHash.Compute(key.AsSpan(0, shape.KeyLength));
         ArrayPool<byte>.Shared.Return(key);
         return hash;
     }
 
     /// <summary>Copies the eviction policy's queue links and header bits from one entry to another.</summary>
-    public void CopyLinks(uint from, uint to)
+    public void CopyPolicyState(uint from, uint to)
     {
-        const uint BelowBits = (1u << EntryLayout.PolicyShift) - 1;
-        uint* target = (uint*)At(to);
-        *target = (*target & BelowBits) | (Header(from) & ~BelowBits);
-        *(uint*)(At(to) + EntryLayout.Previous) = *(uint*)(At(from) + EntryLayout.Previous);
-        *(uint*)(At(to) + EntryLayout.Next) = *(uint*)(At(from) + EntryLayout.Next);
+        const uint NonPolicyMask = (1u << EntryLayout.PolicyShift) - 1;
+        uint* target = (uint*)GetAddress(to);
+        *target = (*target & NonPolicyMask) | (Header(from) & ~NonPolicyMask);
+        *(uint*)(GetAddress(to) + EntryLayout.PreviousOffset) = *(uint*)(GetAddress(from) + EntryLayout.PreviousOffset);
+        *(uint*)(GetAddress(to) + EntryLayout.NextOffset) = *(uint*)(GetAddress(from) + EntryLayout.NextOffset);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private EntryInfo FullInfo(uint entry, EntryShape shape, ulong version)
+    private EntryInfo ReadFullInfo(uint entry, EntryShape shape, ulong version)
     {
-        uint flags = shape.Has(EntryLayout.Flags) ? *(uint*)Block(entry, EntryLayout.Flags) : 0;
+        uint flags = shape.Has(EntryLayout.FlagsSection) ? *(uint*)GetSection(entry, EntryLayout.FlagsSection) : 0;
         long expiresAt = 0;
         long timeToIdle = 0;
-        if (shape.Has(EntryLayout.Idle))
+        if (shape.Has(EntryLayout.IdleSection))
         {
-            byte* idle = Block(entry, EntryLayout.Idle);
+            byte* idle = GetSection(entry, EntryLayout.IdleSection);
             expiresAt = Unsafe.ReadUnaligned<long>(idle);
             timeToIdle = Unsafe.ReadUnaligned<long>(idle + 8);
         }
-        else if (shape.Has(EntryLayout.Times))
+        else if (shape.Has(EntryLayout.TimerSection))
         {
-            expiresAt = Unsafe.ReadUnaligned<long>(Block(entry, EntryLayout.Times));
+            expiresAt = Unsafe.ReadUnaligned<long>(GetSection(entry, EntryLayout.TimerSection));
         }
 
-        bool mark = shape.Has(EntryLayout.Mark);
-        bool isTombstone = shape.Has(EntryLayout.Tombstone);
-        return new(shape.ValueLength, version, flags, expiresAt, timeToIdle) { Mark = mark, IsTombstone = isTombstone };
+        bool mark = shape.Has(EntryLayout.MarkedBit);
+        bool isTombstone = shape.Has(EntryLayout.TombstoneBit);
+        return new(shape.ValueLength, version, flags, expiresAt, timeToIdle) { IsMarked = mark, IsTombstone = isTombstone };
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private bool HasLongKey(uint entry, scoped ReadOnlySpan<byte> key)
+    private bool HasExtendedKey(uint entry, scoped ReadOnlySpan<byte> key)
     {
-        EntryShape shape = Shape(entry);
+        EntryShape shape = ReadShape(entry);
         if (shape.KeyLength != key.Length) return false;
         return new PayloadReader(this, entry, in shape).CompareWith(key) == 0;
     }
 
-    private byte* Block(uint entry, int block) =>
-        At(entry) + EntryLayout.BlockOffset(StateOf(Header(entry)), block);
+    private byte* GetSection(uint entry, int section) =>
+        GetAddress(entry) + EntryLayout.GetSectionOffset(GetState(Header(entry)), section);
 }

@@ -18,7 +18,7 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     /// The number of bytes of a quarter-page segment that hold no payload. Segments are this much smaller than the
     /// largest block, so that the remaining payload and the entry's header always fit in one block.
     /// </summary>
-    private const int QuarterSlack = 80;
+    private const int QuarterSegmentSlack = 80;
 
     public int PayloadOffset => EntryLayout.PayloadOffsets[State];
 
@@ -28,44 +28,44 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     /// Whether the value length is in the valid range. It can be out of range if a lock-free reader read the shape from
     /// a block that was reused concurrently.
     /// </summary>
-    public bool IsPossible => (uint)ValueLength <= EntryLayout.MaxValue;
+    public bool IsValid => (uint)ValueLength <= EntryLayout.MaxValueLength;
 
-    public bool Has(int block) => (State & block) != 0;
+    public bool Has(int stateBits) => (State & stateBits) != 0;
 
     /// <summary>Computes the shape of a new entry from its key length, value length and write options.</summary>
-    public static EntryShape Of(int keyLength, int valueLength, scoped in WriteOptions options, SizeClasses classes)
+    public static EntryShape Create(int keyLength, int valueLength, scoped in WriteOptions options, SizeClasses classes)
     {
         int state = 0;
-        if (keyLength > EntryLayout.MaxShortKey || valueLength > EntryLayout.MaxShortValue) state |= EntryLayout.Long;
-        if (options.ExpiresAt != 0 || options.Idle != 0) state |= EntryLayout.Times;
-        if (options.Idle != 0) state |= EntryLayout.Idle;
-        if (options.Flags != 0) state |= EntryLayout.Flags;
-        if (options.Mark) state |= EntryLayout.Mark;
+        if (keyLength > EntryLayout.MaxCompactKeyLength || valueLength > EntryLayout.MaxCompactValueLength) state |= EntryLayout.ExtendedSection;
+        if (options.ExpiresAt != 0 || options.TimeToIdle != 0) state |= EntryLayout.TimerSection;
+        if (options.TimeToIdle != 0) state |= EntryLayout.IdleSection;
+        if (options.Flags != 0) state |= EntryLayout.FlagsSection;
+        if (options.IsMarked) state |= EntryLayout.MarkedBit;
         var shape = new EntryShape(keyLength, valueLength, state);
-        bool fits = shape.PayloadOffset + shape.PayloadLength <= classes.LargestSlot;
-        return fits ? shape : shape with { State = state | EntryLayout.Long };
+        bool fits = shape.PayloadOffset + shape.PayloadLength <= classes.MaxBlockBytes;
+        return fits ? shape : shape with { State = state | EntryLayout.ExtendedSection };
     }
 
     /// <summary>
     /// Computes the blocks that the entry needs: as many full-page segments as the payload fills, then quarter-page
     /// segments, and one block for the header and the remaining bytes.
     /// </summary>
-    public SlotPlan Spread(SizeClasses classes)
+    public BlockPlan PlanBlocks(SizeClasses classes)
     {
         int offset = PayloadOffset;
         int payload = PayloadLength;
-        if (offset + payload <= classes.LargestSlot) return new(classes.OfEntry(offset + payload), payload, 0, 0);
+        if (offset + payload <= classes.MaxBlockBytes) return new(classes.GetEntryClass(offset + payload), payload, 0, 0);
 
-        int perPage = FullPieceData(classes);
-        int perQuarter = QuarterPieceData(classes);
+        int perPage = GetFullSegmentCapacity(classes);
+        int perQuarter = GetQuarterSegmentCapacity(classes);
         int pages = payload / perPage;
-        int rest = payload - pages * perPage;
-        int quarters = offset + rest <= classes.LargestSlot ? 0 : rest / perQuarter;
-        rest -= quarters * perQuarter;
-        return new(classes.OfEntry(offset + rest), rest, quarters, pages);
+        int remainder = payload - pages * perPage;
+        int quarters = offset + remainder <= classes.MaxBlockBytes ? 0 : remainder / perQuarter;
+        remainder -= quarters * perQuarter;
+        return new(classes.GetEntryClass(offset + remainder), remainder, quarters, pages);
     }
 
-    public static int FullPieceData(SizeClasses classes) => classes.PageBytes - EntryLayout.PieceHead;
+    public static int GetFullSegmentCapacity(SizeClasses classes) => classes.PageBytes - EntryLayout.SegmentHeaderBytes;
 
-    public static int QuarterPieceData(SizeClasses classes) => classes.LargestSlot - QuarterSlack;
+    public static int GetQuarterSegmentCapacity(SizeClasses classes) => classes.MaxBlockBytes - QuarterSegmentSlack;
 }

@@ -9,38 +9,38 @@ namespace Pinyon.Store.Entries;
 internal unsafe ref struct PayloadReader
 {
     private readonly EntryMemory _entries;
-    private ReadOnlySpan<byte> _part;
-    private uint _piece;
-    private int _pages;
-    private int _quarters;
+    private ReadOnlySpan<byte> _current;
+    private uint _nextSegment;
+    private int _fullSegmentsLeft;
+    private int _quarterSegmentsLeft;
 
     public PayloadReader(EntryMemory entries, uint entry, in EntryShape shape)
     {
         _entries = entries;
-        byte* start = entries.At(entry) + shape.PayloadOffset;
-        if (!shape.Has(EntryLayout.Long))
+        byte* start = entries.GetAddress(entry) + shape.PayloadOffset;
+        if (!shape.Has(EntryLayout.ExtendedSection))
         {
-            _part = new(start, shape.PayloadLength);
+            _current = new(start, shape.PayloadLength);
             return;
         }
 
-        if (!shape.IsPossible) return;
-        SlotPlan plan = shape.Spread(entries.Classes);
-        _part = new(start, plan.Inline);
-        _pages = plan.Pages;
-        _quarters = plan.Quarters;
-        _piece = plan.HasPieces ? entries.FirstPiece(entry) : 0;
+        if (!shape.IsValid) return;
+        BlockPlan plan = shape.PlanBlocks(entries.Classes);
+        _current = new(start, plan.InlineBytes);
+        _fullSegmentsLeft = plan.FullSegments;
+        _quarterSegmentsLeft = plan.QuarterSegments;
+        _nextSegment = plan.HasSegments ? entries.FirstSegment(entry) : 0;
     }
 
     /// <summary>
-    /// Returns the next contiguous run of up to <paramref name="atMost"/> payload bytes and advances past it. Returns
+    /// Returns the next contiguous run of up to <paramref name="maxLength"/> payload bytes and advances past it. Returns
     /// an empty span at the end of the payload.
     /// </summary>
-    public ReadOnlySpan<byte> Next(int atMost)
+    public ReadOnlySpan<byte> ReadNext(int maxLength)
     {
-        if (_part.IsEmpty) EnterPiece();
-        ReadOnlySpan<byte> next = _part[..Math.Min(atMost, _part.Length)];
-        _part = _part[next.Length..];
+        if (_current.IsEmpty) MoveToNextSegment();
+        ReadOnlySpan<byte> next = _current[..Math.Min(maxLength, _current.Length)];
+        _current = _current[next.Length..];
         return next;
     }
 
@@ -48,7 +48,7 @@ internal unsafe ref struct PayloadReader
     {
         while (count > 0)
         {
-            int skipped = Next(count).Length;
+            int skipped = ReadNext(count).Length;
             if (skipped == 0) return;
             count -= skipped;
         }
@@ -60,7 +60,7 @@ internal unsafe ref struct PayloadReader
     {
         while (!target.IsEmpty)
         {
-            ReadOnlySpan<byte> next = Next(target.Length);
+            ReadOnlySpan<byte> next = ReadNext(target.Length);
             if (next.IsEmpty) return false;
             next.CopyTo(target);
             target = target[next.Length..];
@@ -81,7 +81,7 @@ internal unsafe ref struct PayloadReader
     {
         while (!bytes.IsEmpty)
         {
-            ReadOnlySpan<byte> next = Next(bytes.Length);
+            ReadOnlySpan<byte> next = ReadNext(bytes.Length);
             if (next.IsEmpty) return 1;
             int order = bytes[..next.Length].SequenceCompareTo(next);
             if (order != 0) return order;
@@ -91,24 +91,24 @@ internal unsafe ref struct PayloadReader
         return 0;
     }
 
-    private void EnterPiece()
+    private void MoveToNextSegment()
     {
-        if (_pages + _quarters == 0) return;
-        if (_piece == 0 || !_entries.IsWithin(_piece)) return;
+        if (_fullSegmentsLeft + _quarterSegmentsLeft == 0) return;
+        if (_nextSegment == 0 || !_entries.IsInRange(_nextSegment)) return;
 
         int length;
-        if (_pages > 0)
+        if (_fullSegmentsLeft > 0)
         {
-            length = EntryShape.FullPieceData(_entries.Classes);
-            _pages--;
+            length = EntryShape.GetFullSegmentCapacity(_entries.Classes);
+            _fullSegmentsLeft--;
         }
         else
         {
-            length = EntryShape.QuarterPieceData(_entries.Classes);
-            _quarters--;
+            length = EntryShape.GetQuarterSegmentCapacity(_entries.Classes);
+            _quarterSegmentsLeft--;
         }
 
-        _part = new(_entries.At(_piece) + EntryLayout.PieceHead, length);
-        _piece = _entries.NextPiece(_piece);
+        _current = new(_entries.GetAddress(_nextSegment) + EntryLayout.SegmentHeaderBytes, length);
+        _nextSegment = _entries.NextSegment(_nextSegment);
     }
 }

@@ -37,7 +37,7 @@ internal static class EvictionPolicies
     /// <param name="midpoint">The settings for midpoint LRU, or null for the defaults.</param>
     internal static IEvictionPolicy Create(
         EvictionPolicyKind kind,
-        PolicyEntries entries,
+        PolicyEntryAccessor entries,
         long capacity,
         long expectedEntries,
         MidpointSettings? midpoint = null) => kind switch

@@ -13,17 +13,17 @@ namespace Pinyon.Store.Eviction;
 internal sealed class FlatTable<TValue>
     where TValue : unmanaged
 {
-    private const int SmallestSize = 16;
-    private const int LargestSize = 1 << 30;
-    private const uint Spread = 0x9E3779B1;
+    private const int MinCapacity = 16;
+    private const int MaxCapacity = 1 << 30;
+    private const uint HashMultiplier = 0x9E3779B1;
 
     private uint[] _keys;
     private TValue[] _values;
-    private int _most;
+    private int _growThreshold;
     private int _count;
 
-    /// <summary>Creates a table that can hold <paramref name="expected"/> items without growing.</summary>
-    public FlatTable(long expected) => Allocate(expected + expected / 7 + 1);
+    /// <summary>Creates a table that can hold <paramref name="expectedCount"/> items without growing.</summary>
+    public FlatTable(long expectedCount) => Allocate(expectedCount + expectedCount / 7 + 1);
 
     public long Bytes
     {
@@ -37,39 +37,39 @@ internal sealed class FlatTable<TValue>
     }
 
     /// <summary>The number of positions in the table, including empty ones.</summary>
-    public int Places => _keys.Length;
+    public int Capacity => _keys.Length;
 
     public bool TryGet(uint key, out TValue value)
     {
-        int at = Find(key);
-        value = _values[at];
-        return _keys[at] != 0;
+        int index = Find(key);
+        value = _values[index];
+        return _keys[index] != 0;
     }
 
     /// <summary>Gets the key and value at a position in the table. Returns false if the position is empty.</summary>
-    public bool TryGetAt(int place, out uint key, out TValue value)
+    public bool TryGetAt(int index, out uint key, out TValue value)
     {
-        key = _keys[place];
-        value = _values[place];
+        key = _keys[index];
+        value = _values[index];
         return key != 0;
     }
 
     public void Set(uint key, TValue value)
     {
-        int at = Find(key);
-        if (_keys[at] == 0)
+        int index = Find(key);
+        if (_keys[index] == 0)
         {
-            if (_count >= _most)
+            if (_count >= _growThreshold)
             {
                 Grow();
-                at = Find(key);
+                index = Find(key);
             }
 
-            _keys[at] = key;
+            _keys[index] = key;
             _count++;
         }
 
-        _values[at] = value;
+        _values[index] = value;
     }
 
     public bool Remove(uint key, out TValue value)
@@ -77,10 +77,10 @@ internal sealed class FlatTable<TValue>
         int hole = Find(key);
         value = _values[hole];
         if (_keys[hole] == 0) return false;
-        for (int next = After(hole); _keys[next] != 0; next = After(next))
+        for (int next = NextIndex(hole); _keys[next] != 0; next = NextIndex(next))
         {
             // Skip a key whose home index is after the hole in probe order: moving it would make it unreachable.
-            if (Steps(Home(_keys[next]), next) < Steps(hole, next)) continue;
+            if (ProbeDistance(GetHomeIndex(_keys[next]), next) < ProbeDistance(hole, next)) continue;
             _keys[hole] = _keys[next];
             _values[hole] = _values[next];
             hole = next;
@@ -91,17 +91,17 @@ internal sealed class FlatTable<TValue>
         return true;
     }
 
-    private int Home(uint key) => (int)((ulong)(key * Spread) * (uint)_keys.Length >> 32);
+    private int GetHomeIndex(uint key) => (int)((ulong)(key * HashMultiplier) * (uint)_keys.Length >> 32);
 
-    private int After(int place) => place + 1 == _keys.Length ? 0 : place + 1;
+    private int NextIndex(int index) => index + 1 == _keys.Length ? 0 : index + 1;
 
-    private int Steps(int from, int to) => to >= from ? to - from : to - from + _keys.Length;
+    private int ProbeDistance(int from, int to) => to >= from ? to - from : to - from + _keys.Length;
 
     private int Find(uint key)
     {
-        int at = Home(key);
-        while (_keys[at] != 0 && _keys[at] != key) at = After(at);
-        return at;
+        int index = GetHomeIndex(key);
+        while (_keys[index] != 0 && _keys[index] != key) index = NextIndex(index);
+        return index;
     }
 
     private void Grow()
@@ -112,18 +112,18 @@ internal sealed class FlatTable<TValue>
         for (int i = 0; i < keys.Length; i++)
         {
             if (keys[i] == 0) continue;
-            int at = Find(keys[i]);
-            _keys[at] = keys[i];
-            _values[at] = values[i];
+            int index = Find(keys[i]);
+            _keys[index] = keys[i];
+            _values[index] = values[i];
         }
     }
 
     [MemberNotNull(nameof(_keys), nameof(_values))]
     private void Allocate(long size)
     {
-        size = Math.Clamp(size, SmallestSize, LargestSize);
+        size = Math.Clamp(size, MinCapacity, MaxCapacity);
         _keys = new uint[size];
         _values = new TValue[size];
-        _most = (int)(size * 7 / 8);
+        _growThreshold = (int)(size * 7 / 8);
     }
 }

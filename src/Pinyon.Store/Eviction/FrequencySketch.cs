@@ -17,7 +17,7 @@ internal sealed unsafe class FrequencySketch
     // halves all counters of the next block. This keeps the sketch about equally full for any number of distinct keys,
     // avoids a pause to halve the whole sketch, and halves both counters of a key together.
     //
-    // A maximum of three is enough, because AdmissionGate does not distinguish higher frequencies, and smaller counters
+    // A maximum of three is enough, because AdmissionPolicy does not distinguish higher frequencies, and smaller counters
     // allow more counters. On the benchmark traces, 2-bit counters beat 4-bit counters at every size, even with
     // unlimited memory.
     //
@@ -29,23 +29,23 @@ internal sealed unsafe class FrequencySketch
     // Estan & Varghese 2002 (conservative update).
 
     /// <summary>The frequency at which the sketch's counters saturate. It means "this many requests or more".</summary>
-    public const int Most = 3;
+    public const int MaxFrequency = 3;
 
     private const int BlockBytes = 64;
     private const int WordsPerBlock = BlockBytes / sizeof(ulong);
-    private const int RaisesPerFade = 112;
+    private const int IncrementsPerAging = 112;
     private const ulong LowBits = 0x5555_5555_5555_5555;
-    private const uint Spread = 0x85EB_CA6B;
+    private const uint HashMultiplier = 0x85EB_CA6B;
 
     private readonly int _entriesPerBlock;
-    private Reservation _memory;
+    private VirtualMemoryRange _memory;
     private ulong* _words;
-    private uint _blocks;
-    private uint _hand;
-    private int _untilFade = RaisesPerFade;
+    private uint _blockCount;
+    private uint _agingHand;
+    private int _incrementsUntilAging = IncrementsPerAging;
 
     /// <summary>
-    /// Creates a sketch that is sized for the given number of cache entries. <see cref="Fit"/> enlarges it later.
+    /// Creates a sketch that is sized for the given number of cache entries. <see cref="EnsureCapacity"/> enlarges it later.
     /// </summary>
     /// <param name="entries">The expected number of entries in the cache.</param>
     /// <param name="entriesPerBlock">
@@ -54,91 +54,91 @@ internal sealed unsafe class FrequencySketch
     public FrequencySketch(long entries, int entriesPerBlock)
     {
         _entriesPerBlock = entriesPerBlock;
-        _blocks = BlocksFor(entries);
-        _memory = Allocate(_blocks);
+        _blockCount = GetBlockCount(entries);
+        _memory = Allocate(_blockCount);
         _words = (ulong*)_memory.Start;
     }
 
-    public long Bytes => (long)_blocks * BlockBytes;
+    public long Bytes => (long)_blockCount * BlockBytes;
 
     /// <summary>
     /// Derives the 32-bit fingerprint that identifies a key in the sketch from the key's 64-bit hash.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Print(ulong hash) => (uint)((hash * 0x9E37_79B9_7F4A_7C15) >> 32);
+    public static uint GetFingerprint(ulong hash) => (uint)((hash * 0x9E37_79B9_7F4A_7C15) >> 32);
 
     /// <summary>
     /// Grows the sketch by at least one eighth if it is too small for <paramref name="entries"/> entries. Existing
     /// counts are preserved.
     /// </summary>
-    public void Fit(long entries)
+    public void EnsureCapacity(long entries)
     {
-        if (entries <= (long)_blocks * _entriesPerBlock) return;
-        uint blocks = Math.Max(BlocksFor(entries), _blocks + _blocks / 8);
-        Reservation memory = Allocate(blocks);
+        if (entries <= (long)_blockCount * _entriesPerBlock) return;
+        uint blockCount = Math.Max(GetBlockCount(entries), _blockCount + _blockCount / 8);
+        VirtualMemoryRange memory = Allocate(blockCount);
         ulong* words = (ulong*)memory.Start;
-        for (uint block = 0; block < blocks; block++)
+        for (uint block = 0; block < blockCount; block++)
         {
-            ulong* first = _words + (nuint)((ulong)block * _blocks / blocks) * WordsPerBlock;
-            ulong* last = _words + (nuint)((((ulong)block + 1) * _blocks - 1) / blocks) * WordsPerBlock;
+            ulong* first = _words + (nuint)((ulong)block * _blockCount / blockCount) * WordsPerBlock;
+            ulong* last = _words + (nuint)((((ulong)block + 1) * _blockCount - 1) / blockCount) * WordsPerBlock;
             ulong* to = words + (nuint)block * WordsPerBlock;
-            for (int i = 0; i < WordsPerBlock; i++) to[i] = Greater(first[i], last[i]);
+            for (int i = 0; i < WordsPerBlock; i++) to[i] = MaxCounters(first[i], last[i]);
         }
 
         _memory.Dispose();
         _memory = memory;
         _words = words;
-        _blocks = blocks;
+        _blockCount = blockCount;
     }
 
-    /// <summary>Returns the estimated number of recent requests for a key, from 0 to <see cref="Most"/>.</summary>
-    public int Estimate(uint print)
+    /// <summary>Returns the estimated number of recent requests for a key, from 0 to <see cref="MaxFrequency"/>.</summary>
+    public int Estimate(uint fingerprint)
     {
-        ulong* block = BlockOf(print);
-        (int first, int second) = PlacesOf(print);
+        ulong* block = GetBlock(fingerprint);
+        (int first, int second) = GetCounterIndexes(fingerprint);
         return Math.Min(Read(block, first), Read(block, second));
     }
 
-    /// <summary>Increments a key's estimated request frequency, up to <see cref="Most"/>.</summary>
-    public void Count(uint print) => Remember(print, Math.Min(Estimate(print) + 1, Most));
+    /// <summary>Increments a key's estimated request frequency, up to <see cref="MaxFrequency"/>.</summary>
+    public void Increment(uint fingerprint) => RaiseTo(fingerprint, Math.Min(Estimate(fingerprint) + 1, MaxFrequency));
 
-    /// <summary>Raises a key's estimated request frequency to at least <paramref name="times"/>.</summary>
-    /// <param name="print">The key's fingerprint.</param>
-    /// <param name="times">The minimum frequency to record, at most <see cref="Most"/>.</param>
-    public void Remember(uint print, int times)
+    /// <summary>Raises a key's estimated request frequency to at least <paramref name="frequency"/>.</summary>
+    /// <param name="fingerprint">The key's fingerprint.</param>
+    /// <param name="frequency">The minimum frequency to record, at most <see cref="MaxFrequency"/>.</param>
+    public void RaiseTo(uint fingerprint, int frequency)
     {
-        ulong* block = BlockOf(print);
-        (int first, int second) = PlacesOf(print);
-        _untilFade -= Math.Max(Raise(block, first, times), Raise(block, second, times));
-        if (_untilFade <= 0) Fade();
+        ulong* block = GetBlock(fingerprint);
+        (int first, int second) = GetCounterIndexes(fingerprint);
+        _incrementsUntilAging -= Math.Max(Raise(block, first, frequency), Raise(block, second, frequency));
+        if (_incrementsUntilAging <= 0) AgeNextBlock();
     }
 
-    private uint BlocksFor(long entries) =>
+    private uint GetBlockCount(long entries) =>
         (uint)Math.Clamp((entries + _entriesPerBlock - 1) / _entriesPerBlock, 1, uint.MaxValue >> 1);
 
-    private static Reservation Allocate(uint blocks) => new((long)blocks * BlockBytes);
+    private static VirtualMemoryRange Allocate(uint blockCount) => new((long)blockCount * BlockBytes);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static (int First, int Second) PlacesOf(uint print)
+    private static (int First, int Second) GetCounterIndexes(uint fingerprint)
     {
-        uint mixed = (print ^ (print >> 15)) * Spread;
+        uint mixed = (fingerprint ^ (fingerprint >> 15)) * HashMultiplier;
         return ((int)(mixed >> 25), 128 + (int)((mixed >> 18) & 127));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int Read(ulong* block, int place) => (int)(block[place >> 5] >> ((place & 31) * 2)) & Most;
+    private static int Read(ulong* block, int index) => (int)(block[index >> 5] >> ((index & 31) * 2)) & MaxFrequency;
 
-    /// <summary>Raises a counter to <paramref name="times"/>, unless it is already at least that high.</summary>
+    /// <summary>Raises a counter to <paramref name="frequency"/>, unless it is already at least that high.</summary>
     /// <returns>The amount by which the counter increased.</returns>
-    private static int Raise(ulong* block, int place, int times)
+    private static int Raise(ulong* block, int index, int frequency)
     {
-        int by = Math.Max(times - Read(block, place), 0);
-        block[place >> 5] += (ulong)by << ((place & 31) * 2);
-        return by;
+        int increase = Math.Max(frequency - Read(block, index), 0);
+        block[index >> 5] += (ulong)increase << ((index & 31) * 2);
+        return increase;
     }
 
     /// <summary>Returns the element-wise maximum of two words that each pack 32 two-bit counters.</summary>
-    private static ulong Greater(ulong a, ulong b)
+    private static ulong MaxCounters(ulong a, ulong b)
     {
         ulong highA = a >> 1 & LowBits;
         ulong highB = b >> 1 & LowBits;
@@ -146,13 +146,13 @@ internal sealed unsafe class FrequencySketch
         return (highA | highB) << 1 | (low & LowBits);
     }
 
-    private ulong* BlockOf(uint print) => _words + (nuint)(((ulong)print * _blocks) >> 32) * WordsPerBlock;
+    private ulong* GetBlock(uint fingerprint) => _words + (nuint)(((ulong)fingerprint * _blockCount) >> 32) * WordsPerBlock;
 
-    private void Fade()
+    private void AgeNextBlock()
     {
-        _untilFade += RaisesPerFade;
-        if (++_hand >= _blocks) _hand = 0;
-        ulong* block = _words + (nuint)_hand * WordsPerBlock;
+        _incrementsUntilAging += IncrementsPerAging;
+        if (++_agingHand >= _blockCount) _agingHand = 0;
+        ulong* block = _words + (nuint)_agingHand * WordsPerBlock;
         for (int i = 0; i < WordsPerBlock; i++) block[i] = (block[i] >> 1) & LowBits;
     }
 }

@@ -27,59 +27,59 @@ internal sealed class GhostQueue
     //
     // Sources of two-choice hashing: Azar, Broder, Karlin & Upfal, "Balanced Allocations", 1994; Dietzfelbinger &
     // Weidling 2007.
-    private const int SlotsPerBucket = 16;
-    private const int UsedPerBucket = 14;
-    private const int OfRoomForHoles = 16;
-    private const int FarthestHole = 1 << 14;
-    private const int MostRoom = 1 << 29;
-    private const uint FirstSpread = 0x9E3779B1;
-    private const uint SecondSpread = 0x85EBCA6B;
+    private const int CellsPerBucket = 16;
+    private const int KeysPerBucket = 14;
+    private const int HoleSpaceDivisor = 16;
+    private const int MaxHoleDistance = 1 << 14;
+    private const int MaxCapacity = 1 << 29;
+    private const uint FirstHashMultiplier = 0x9E3779B1;
+    private const uint SecondHashMultiplier = 0x85EBCA6B;
 
     private uint[] _ring;
-    private uint[] _slots;
-    private uint _placeMask;
+    private uint[] _cells;
+    private uint _ringIndexMask;
     private long _first;
     private long _next;
 
     /// <summary>
-    /// Creates a queue that holds up to <paramref name="room"/> keys. <see cref="Resize"/> changes the capacity.
+    /// Creates a queue that holds up to <paramref name="capacity"/> keys. <see cref="Resize"/> changes the capacity.
     /// </summary>
-    public GhostQueue(long room)
+    public GhostQueue(long capacity)
     {
-        Room = (int)Math.Clamp(room, 1, MostRoom);
+        Capacity = (int)Math.Clamp(capacity, 1, MaxCapacity);
         Allocate();
     }
 
     /// <summary>The maximum number of evicted keys that the queue holds.</summary>
-    public int Room { get; private set; }
+    public int Capacity { get; private set; }
 
     public int Count { get; private set; }
 
-    public long Bytes => (long)(_ring.Length + _slots.Length) * sizeof(uint);
+    public long Bytes => (long)(_ring.Length + _cells.Length) * sizeof(uint);
 
     /// <summary>Records a key that was just evicted, dropping the oldest key if the queue is full.</summary>
     public void Add(ulong hash)
     {
-        uint print = Print(hash);
-        Take(print);
-        while (Count >= Room) ForgetOldest();
-        while (_next - _first >= _ring.Length) MakePlace();
-        Append(print);
+        uint fingerprint = GetFingerprint(hash);
+        Remove(fingerprint);
+        while (Count >= Capacity) DropOldest();
+        while (_next - _first >= _ring.Length) CompactRing();
+        Append(fingerprint);
     }
 
     /// <summary>Removes a key from the queue, and returns whether the key was present.</summary>
-    public bool Take(ulong hash) => Take(Print(hash));
+    public bool Remove(ulong hash) => Remove(GetFingerprint(hash));
 
     /// <summary>
     /// Changes the queue's capacity, dropping the oldest keys if necessary. Allocates only if the capacity exceeds all
     /// earlier capacities.
     /// </summary>
-    public void Resize(long room)
+    public void Resize(long capacity)
     {
-        int wanted = (int)Math.Clamp(room, 1, MostRoom);
-        while (Count > wanted) ForgetOldest();
-        Room = wanted;
-        if (RingFor(wanted) <= _ring.Length) return;
+        int newCapacity = (int)Math.Clamp(capacity, 1, MaxCapacity);
+        while (Count > newCapacity) DropOldest();
+        Capacity = newCapacity;
+        if (GetRingLength(newCapacity) <= _ring.Length) return;
 
         uint[] old = _ring;
         long first = _first;
@@ -87,148 +87,148 @@ internal sealed class GhostQueue
         Allocate();
         for (long i = first; i < next; i++)
         {
-            uint print = old[i % old.Length];
-            if (print != 0) Append(print);
+            uint fingerprint = old[i % old.Length];
+            if (fingerprint != 0) Append(fingerprint);
         }
     }
 
-    private static uint Print(ulong hash) => Math.Max((uint)(hash >> 32) ^ (uint)hash, 1);
+    private static uint GetFingerprint(ulong hash) => Math.Max((uint)(hash >> 32) ^ (uint)hash, 1);
 
-    private static long RingFor(int room) => room + room / OfRoomForHoles + 1;
+    private static long GetRingLength(int capacity) => capacity + capacity / HoleSpaceDivisor + 1;
 
-    [MemberNotNull(nameof(_ring), nameof(_slots))]
+    [MemberNotNull(nameof(_ring), nameof(_cells))]
     private void Allocate()
     {
-        _ring = new uint[RingFor(Room)];
-        _slots = new uint[((long)Room + UsedPerBucket - 1) / UsedPerBucket * SlotsPerBucket];
-        _placeMask = uint.MaxValue >> int.LeadingZeroCount(_ring.Length);
+        _ring = new uint[GetRingLength(Capacity)];
+        _cells = new uint[((long)Capacity + KeysPerBucket - 1) / KeysPerBucket * CellsPerBucket];
+        _ringIndexMask = uint.MaxValue >> int.LeadingZeroCount(_ring.Length);
         _first = _next = 0;
         Count = 0;
     }
 
-    private bool Take(uint print)
+    private bool Remove(uint fingerprint)
     {
-        int slot = Find(print);
-        if (slot < 0) return false;
-        Clear(slot);
+        int cell = Find(fingerprint);
+        if (cell < 0) return false;
+        Clear(cell);
         return true;
     }
 
-    private void Append(uint print)
+    private void Append(uint fingerprint)
     {
-        int place = (int)(_next++ % _ring.Length);
-        int slot = FreeSlot(print);
-        _ring[place] = print;
-        _slots[slot] = SlotOf(print, place);
+        int ringIndex = (int)(_next++ % _ring.Length);
+        int cell = AcquireCell(fingerprint);
+        _ring[ringIndex] = fingerprint;
+        _cells[cell] = EncodeCell(fingerprint, ringIndex);
         Count++;
     }
 
-    private void ForgetOldest()
+    private void DropOldest()
     {
-        uint print = _ring[_first++ % _ring.Length];
-        if (print != 0) Take(print);
+        uint fingerprint = _ring[_first++ % _ring.Length];
+        if (fingerprint != 0) Remove(fingerprint);
     }
 
     /// <summary>
     /// Frees a position in the full ring buffer by closing the holes nearest to the oldest keys. If the first hole is
     /// too far away, drops the oldest key instead.
     /// </summary>
-    private void MakePlace()
+    private void CompactRing()
     {
         int live = 0;
-        while (live < FarthestHole && _ring[PlaceAt(live)] != 0) live++;
-        if (live == FarthestHole)
+        while (live < MaxHoleDistance && _ring[GetRingIndexAt(live)] != 0) live++;
+        if (live == MaxHoleDistance)
         {
-            ForgetOldest();
+            DropOldest();
             return;
         }
 
         int holes = 1;
-        while (live + holes < _ring.Length && _ring[PlaceAt(live + holes)] == 0) holes++;
+        while (live + holes < _ring.Length && _ring[GetRingIndexAt(live + holes)] == 0) holes++;
         for (int i = live - 1; i >= 0; i--)
         {
-            uint print = _ring[PlaceAt(i)];
-            int to = PlaceAt(i + holes);
-            _slots[Find(print)] = SlotOf(print, to);
-            _ring[to] = print;
+            uint fingerprint = _ring[GetRingIndexAt(i)];
+            int to = GetRingIndexAt(i + holes);
+            _cells[Find(fingerprint)] = EncodeCell(fingerprint, to);
+            _ring[to] = fingerprint;
         }
 
         _first += holes;
     }
 
-    private int PlaceAt(int fromOldest) => (int)((_first + fromOldest) % _ring.Length);
+    private int GetRingIndexAt(int fromOldest) => (int)((_first + fromOldest) % _ring.Length);
 
-    private uint SlotOf(uint print, int place) => (print & ~_placeMask) | (uint)(place + 1);
+    private uint EncodeCell(uint fingerprint, int ringIndex) => (fingerprint & ~_ringIndexMask) | (uint)(ringIndex + 1);
 
-    private int PlaceOf(int slot) => (int)(_slots[slot] & _placeMask) - 1;
+    private int DecodeRingIndex(int cell) => (int)(_cells[cell] & _ringIndexMask) - 1;
 
-    private int FirstBucket(uint print) => BucketOf(print * FirstSpread);
+    private int FirstBucket(uint fingerprint) => GetBucket(fingerprint * FirstHashMultiplier);
 
-    private int SecondBucket(uint print) => BucketOf((print ^ (print >> 15)) * SecondSpread);
+    private int SecondBucket(uint fingerprint) => GetBucket((fingerprint ^ (fingerprint >> 15)) * SecondHashMultiplier);
 
-    private int BucketOf(uint mixed) =>
-        (int)((ulong)mixed * (uint)(_slots.Length / SlotsPerBucket) >> 32) * SlotsPerBucket;
+    private int GetBucket(uint mixed) =>
+        (int)((ulong)mixed * (uint)(_cells.Length / CellsPerBucket) >> 32) * CellsPerBucket;
 
     /// <summary>
     /// Returns the index of the hash table cell for a fingerprint, or -1 if the fingerprint is not in the queue.
     /// </summary>
-    private int Find(uint print)
+    private int Find(uint fingerprint)
     {
-        int slot = FindIn(FirstBucket(print), print);
-        return slot >= 0 ? slot : FindIn(SecondBucket(print), print);
+        int cell = FindIn(FirstBucket(fingerprint), fingerprint);
+        return cell >= 0 ? cell : FindIn(SecondBucket(fingerprint), fingerprint);
     }
 
-    private int FindIn(int bucket, uint print)
+    private int FindIn(int bucket, uint fingerprint)
     {
-        for (int slot = bucket; slot < bucket + SlotsPerBucket; slot++)
+        for (int cell = bucket; cell < bucket + CellsPerBucket; cell++)
         {
-            if (((_slots[slot] ^ print) & ~_placeMask) != 0 || _slots[slot] == 0) continue;
-            if (_ring[PlaceOf(slot)] == print) return slot;
+            if (((_cells[cell] ^ fingerprint) & ~_ringIndexMask) != 0 || _cells[cell] == 0) continue;
+            if (_ring[DecodeRingIndex(cell)] == fingerprint) return cell;
         }
 
         return -1;
     }
 
-    private int FreeSlot(uint print)
+    private int AcquireCell(uint fingerprint)
     {
-        int first = FirstBucket(print);
-        int second = SecondBucket(print);
-        int bucket = Used(first) <= Used(second) ? first : second;
-        int slot = FreeSlotIn(bucket);
-        return slot >= 0 ? slot : EmptySlotIn(bucket);
+        int first = FirstBucket(fingerprint);
+        int second = SecondBucket(fingerprint);
+        int bucket = CountUsedCells(first) <= CountUsedCells(second) ? first : second;
+        int cell = FindFreeCell(bucket);
+        return cell >= 0 ? cell : VacateCell(bucket);
     }
 
-    private int FreeSlotIn(int bucket)
+    private int FindFreeCell(int bucket)
     {
-        int slot = _slots.AsSpan(bucket, SlotsPerBucket).IndexOf(0u);
-        return slot < 0 ? slot : bucket + slot;
+        int cell = _cells.AsSpan(bucket, CellsPerBucket).IndexOf(0u);
+        return cell < 0 ? cell : bucket + cell;
     }
 
     /// <summary>
     /// Frees a cell in a full bucket by moving one key to its alternative bucket, and returns the cell's index. If no
     /// key can move, drops the bucket's first key.
     /// </summary>
-    private int EmptySlotIn(int bucket)
+    private int VacateCell(int bucket)
     {
-        for (int slot = bucket; slot < bucket + SlotsPerBucket; slot++)
+        for (int cell = bucket; cell < bucket + CellsPerBucket; cell++)
         {
-            uint print = _ring[PlaceOf(slot)];
-            int other = FreeSlotIn(FirstBucket(print) == bucket ? SecondBucket(print) : FirstBucket(print));
+            uint fingerprint = _ring[DecodeRingIndex(cell)];
+            int other = FindFreeCell(FirstBucket(fingerprint) == bucket ? SecondBucket(fingerprint) : FirstBucket(fingerprint));
             if (other < 0) continue;
-            _slots[other] = _slots[slot];
-            return slot;
+            _cells[other] = _cells[cell];
+            return cell;
         }
 
         Clear(bucket);
         return bucket;
     }
 
-    private int Used(int bucket) => SlotsPerBucket - _slots.AsSpan(bucket, SlotsPerBucket).Count(0u);
+    private int CountUsedCells(int bucket) => CellsPerBucket - _cells.AsSpan(bucket, CellsPerBucket).Count(0u);
 
-    private void Clear(int slot)
+    private void Clear(int cell)
     {
-        _ring[PlaceOf(slot)] = 0;
-        _slots[slot] = 0;
+        _ring[DecodeRingIndex(cell)] = 0;
+        _cells[cell] = 0;
         Count--;
     }
 }

@@ -8,8 +8,8 @@ namespace Pinyon.Store.Eviction;
 /// caller's clock in milliseconds.
 /// </para>
 /// <para>
-/// <see cref="Evict"/> may be called while <see cref="Charged"/> is well below <see cref="Capacity"/>, because
-/// fragmentation can exhaust the pages first. <see cref="Charged"/> may exceed <see cref="Capacity"/> if a single entry
+/// <see cref="Evict"/> may be called while <see cref="TotalCharge"/> is well below <see cref="Capacity"/>, because
+/// fragmentation can exhaust the pages first. <see cref="TotalCharge"/> may exceed <see cref="Capacity"/> if a single entry
 /// is larger than the capacity, or in a simulator that adds before it evicts.
 /// </para>
 /// </remarks>
@@ -22,7 +22,7 @@ internal interface IEvictionPolicy
     long Capacity { get; set; }
 
     /// <summary>The total charge of all entries that the policy tracks, in bytes or entries.</summary>
-    long Charged { get; }
+    long TotalCharge { get; }
 
     /// <summary>
     /// The native and managed memory that the policy's own data structures use, in bytes. It counts toward the budget,
@@ -39,10 +39,10 @@ internal interface IEvictionPolicy
     /// Records an access to an entry: a read, or a write that did not change the entry's charge. Reads are buffered, so
     /// they are reported with a delay and some are dropped.
     /// </summary>
-    void Hit(uint entry, ulong hash, long now);
+    void RecordHit(uint entry, ulong hash, long now);
 
     /// <summary>Records a read of a key that has no entry.</summary>
-    void Miss(ulong hash);
+    void RecordMiss(ulong hash);
 
     /// <summary>Stops tracking an entry that was removed or has expired. Not called for evicted entries.</summary>
     void Remove(uint entry, ulong hash);
@@ -67,9 +67,9 @@ internal interface IEvictionPolicy
     uint Evict(long now);
 
     /// <summary>
-    /// Verifies the policy's data structures, and adds a message to <paramref name="faults"/> for each inconsistency.
+    /// Verifies the policy's data structures, and adds a message to <paramref name="errors"/> for each inconsistency.
     /// Intended for tests.
     /// </summary>
     /// <returns>All entries that the policy tracks.</returns>
-    IReadOnlyCollection<uint> Check(ICollection<string> faults);
+    IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors);
 }

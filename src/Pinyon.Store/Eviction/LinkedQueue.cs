@@ -6,10 +6,10 @@ namespace Pinyon.Store.Eviction;
 /// An intrusive doubly linked list of entries, whose links are stored in the entries themselves. Entries are added at
 /// the front and evicted from the back.
 /// </summary>
-internal sealed class LinkedQueue(PolicyEntries entries, string name)
+internal sealed class LinkedQueue(PolicyEntryAccessor entries, string name)
 {
     private readonly string _name = name;
-    private readonly PolicyEntries _entries = entries;
+    private readonly PolicyEntryAccessor _entries = entries;
 
     /// <summary>The most recently added or accessed entry, or 0 if the queue is empty.</summary>
     public uint Front { get; private set; }
@@ -20,15 +20,15 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
     public int Count { get; private set; }
 
     /// <summary>The total charge of the entries in the queue, in bytes or entries.</summary>
-    public long Charged { get; private set; }
+    public long TotalCharge { get; private set; }
 
-    public void PushFront(uint entry) => PushFront(entry, _entries.Charge(entry));
+    public void PushFront(uint entry) => PushFront(entry, _entries.GetCharge(entry));
 
     public void PushFront(uint entry, int charge)
     {
         LinkFront(entry);
         Count++;
-        Charged += charge;
+        TotalCharge += charge;
     }
 
     public void PushBack(uint entry, int charge)
@@ -39,20 +39,20 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
         else _entries.Next(Back) = entry;
         Back = entry;
         Count++;
-        Charged += charge;
+        TotalCharge += charge;
     }
 
-    public void Remove(uint entry) => Remove(entry, _entries.Charge(entry));
+    public void Remove(uint entry) => Remove(entry, _entries.GetCharge(entry));
 
     public void Remove(uint entry, int charge)
     {
         Unlink(entry);
         Count--;
-        Charged -= charge;
+        TotalCharge -= charge;
     }
 
     /// <summary>Moves an entry that is already in the queue to the front.</summary>
-    public void Touch(uint entry)
+    public void MoveToFront(uint entry)
     {
         if (entry == Front) return;
         Unlink(entry);
@@ -63,47 +63,47 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
     /// Updates the queue's total charge after the charge of one of its entries changed from
     /// <paramref name="oldCharge"/>.
     /// </summary>
-    public void Recharge(uint entry, int oldCharge) => Charged += _entries.Charge(entry) - oldCharge;
+    public void UpdateCharge(uint entry, int oldCharge) => TotalCharge += _entries.GetCharge(entry) - oldCharge;
 
     /// <summary>
     /// Updates the links of an entry's neighbors after the entry was copied, with its links, to the block
     /// <paramref name="to"/>.
     /// </summary>
-    public void Moved(uint to)
+    public void OnRelocated(uint to)
     {
-        uint before = _entries.Previous(to);
-        uint after = _entries.Next(to);
-        if (before == 0) Front = to;
-        else _entries.Next(before) = to;
-        if (after == 0) Back = to;
-        else _entries.Previous(after) = to;
+        uint previous = _entries.Previous(to);
+        uint next = _entries.Next(to);
+        if (previous == 0) Front = to;
+        else _entries.Next(previous) = to;
+        if (next == 0) Back = to;
+        else _entries.Previous(next) = to;
     }
 
     /// <summary>
     /// Verifies the queue's links and totals. Adds each entry to <paramref name="seen"/>, and adds a message to
-    /// <paramref name="faults"/> for each inconsistency.
+    /// <paramref name="errors"/> for each inconsistency.
     /// </summary>
-    public void Check(HashSet<uint> seen, ICollection<string> faults)
+    public void CheckConsistency(HashSet<uint> seen, ICollection<string> errors)
     {
         int count = 0;
-        long charged = 0;
-        uint before = 0;
-        for (uint entry = Front; entry != 0; before = entry, entry = _entries.Next(entry))
+        long totalCharge = 0;
+        uint previous = 0;
+        for (uint entry = Front; entry != 0; previous = entry, entry = _entries.Next(entry))
         {
             if (!seen.Add(entry))
             {
-                faults.Add($"{_name}: entry {entry} is linked twice, or is also in another queue");
+                errors.Add($"{_name}: entry {entry} is linked twice, or is also in another queue");
                 return;
             }
 
-            if (_entries.Previous(entry) != before) faults.Add($"{_name}: entry {entry} has a wrong back link");
+            if (_entries.Previous(entry) != previous) errors.Add($"{_name}: entry {entry} has a wrong back link");
             count++;
-            charged += _entries.Charge(entry);
+            totalCharge += _entries.GetCharge(entry);
         }
 
-        if (before != Back) faults.Add($"{_name}: the last linked entry is not the queue's back");
-        if (count != Count) faults.Add($"{_name}: {count} entries are linked, but the count is {Count}");
-        if (charged != Charged) faults.Add($"{_name}: the charges sum to {charged}, not {Charged}");
+        if (previous != Back) errors.Add($"{_name}: the last linked entry is not the queue's back");
+        if (count != Count) errors.Add($"{_name}: {count} entries are linked, but the count is {Count}");
+        if (totalCharge != TotalCharge) errors.Add($"{_name}: the charges sum to {totalCharge}, not {TotalCharge}");
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -119,11 +119,11 @@ internal sealed class LinkedQueue(PolicyEntries entries, string name)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Unlink(uint entry)
     {
-        uint before = _entries.Previous(entry);
-        uint after = _entries.Next(entry);
-        if (before == 0) Front = after;
-        else _entries.Next(before) = after;
-        if (after == 0) Back = before;
-        else _entries.Previous(after) = before;
+        uint previous = _entries.Previous(entry);
+        uint next = _entries.Next(entry);
+        if (previous == 0) Front = next;
+        else _entries.Next(previous) = next;
+        if (next == 0) Back = previous;
+        else _entries.Previous(next) = previous;
     }
 }

@@ -23,18 +23,18 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     // Each sublist is a separate queue, and the midpoint moves by transferring entries between their adjacent ends. The
     // midpoint is rebalanced after an entry is added, removed or promoted. While the policy is over capacity,
     // rebalancing waits until the victim is evicted. Insertion times and eviction counts do not fit in an entry's
-    // policy bits, so they are stored in MidpointStamps.
+    // policy bits, so they are stored in MidpointStampTable.
     //
     // Sources: mysql/mysql-server storage/innobase/buf/buf0lru.cc and buf0buf.cc; "Making the Buffer Pool Scan
     // Resistant" in the MySQL manual.
     private const int OldBit = 1;
     private const int MaxTolerance = 20;
 
-    private readonly PolicyEntries _entries;
+    private readonly PolicyEntryAccessor _entries;
     private readonly MidpointSettings _settings;
     private readonly LinkedQueue _young;
     private readonly LinkedQueue _old;
-    private readonly MidpointStamps _stamps;
+    private readonly MidpointStampTable _stamps;
     private long _evictions;
     private int _tolerance = 1;
 
@@ -45,13 +45,13 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     /// The estimated number of entries. The stamp table grows if the estimate is too low.
     /// </param>
     /// <param name="settings">The size of the old sublist and the minimum age for promotion.</param>
-    public MidpointLruPolicy(PolicyEntries entries, long capacity, long expectedEntries, MidpointSettings settings)
+    public MidpointLruPolicy(PolicyEntryAccessor entries, long capacity, long expectedEntries, MidpointSettings settings)
     {
         _entries = entries;
         _settings = settings;
         _young = new LinkedQueue(entries, "young");
         _old = new LinkedQueue(entries, "old");
-        _stamps = new MidpointStamps(expectedEntries, settings);
+        _stamps = new MidpointStampTable(expectedEntries, settings);
         Capacity = capacity;
     }
 
@@ -62,11 +62,11 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         {
             field = value;
             // Rebalance the sublists now, because Add skips that step while the policy is over capacity.
-            if (Charged <= value) Balance();
+            if (TotalCharge <= value) Rebalance();
         }
     }
 
-    public long Charged => _young.Charged + _old.Charged;
+    public long TotalCharge => _young.TotalCharge + _old.TotalCharge;
 
     public long OverheadBytes => _stamps.Bytes;
 
@@ -88,26 +88,26 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         _old.PushFront(entry);
         _entries.SetBits(entry, OldBit);
         _stamps.Sweep(now, _evictions, Count / 4);
-        _stamps.Arrived(entry, now);
-        double room = (double)Capacity * Count / Math.Max(Charged, 1);
-        _tolerance = (int)Math.Clamp(room / 50, 1, MaxTolerance);
+        _stamps.RecordAdded(entry, now);
+        double entryCapacity = (double)Capacity * Count / Math.Max(TotalCharge, 1);
+        _tolerance = (int)Math.Clamp(entryCapacity / 50, 1, MaxTolerance);
 
         // Do not rebalance while over capacity. An old entry is about to be evicted, and rebalancing before that would
         // move the new entry into the young sublist.
-        if (Charged <= Capacity) Balance();
+        if (TotalCharge <= Capacity) Rebalance();
     }
 
-    public void Hit(uint entry, ulong hash, long now)
+    public void RecordHit(uint entry, ulong hash, long now)
     {
         if (_evictions == 0 && !_settings.MovesWhileFilling) return;
         if (_entries.GetBits(entry) != OldBit)
         {
             if (_stamps.EvictionsSince(entry, _evictions) <= _young.Count / 4) return;
-            _young.Touch(entry);
+            _young.MoveToFront(entry);
         }
-        else if (_stamps.HasWaited(entry, now))
+        else if (_stamps.CanPromote(entry, now))
         {
-            int charge = _entries.Charge(entry);
+            int charge = _entries.GetCharge(entry);
             _old.Remove(entry, charge);
             _young.PushFront(entry, charge);
             _entries.SetBits(entry, 0);
@@ -120,11 +120,11 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         }
 
         _stamps.Sweep(now, _evictions, Count / 4);
-        _stamps.Moved(entry, _evictions);
-        Balance();
+        _stamps.RecordMoved(entry, _evictions);
+        Rebalance();
     }
 
-    public void Miss(ulong hash)
+    public void RecordMiss(ulong hash)
     {
         // Misses do not affect the LRU order.
     }
@@ -133,21 +133,21 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
 
     private void Remove(uint entry)
     {
-        PartOf(entry).Remove(entry);
-        _stamps.Forget(entry);
-        Balance();
+        GetSublist(entry).Remove(entry);
+        _stamps.Remove(entry);
+        Rebalance();
     }
 
     public void Resize(uint entry, int oldCharge, ulong hash, long now)
     {
-        PartOf(entry).Recharge(entry, oldCharge);
-        Hit(entry, hash, now);
+        GetSublist(entry).UpdateCharge(entry, oldCharge);
+        RecordHit(entry, hash, now);
     }
 
     public void Move(uint from, uint to)
     {
-        PartOf(to).Moved(to);
-        _stamps.Rename(from, to);
+        GetSublist(to).OnRelocated(to);
+        _stamps.OnRelocated(from, to);
     }
 
     public uint Evict(long now)
@@ -159,42 +159,42 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         return victim;
     }
 
-    public IReadOnlyCollection<uint> Check(ICollection<string> faults)
+    public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];
-        _young.Check(seen, faults);
-        if (seen.Any(entry => PartOf(entry) == _old)) faults.Add("the young sublist has an entry marked as old");
-        _old.Check(seen, faults);
-        int markedOld = seen.Count(entry => PartOf(entry) == _old);
-        if (markedOld != _old.Count) faults.Add("the old sublist has an entry marked as young");
-        _stamps.Check(seen, faults);
-        int deviation = Math.Abs(_old.Count - _settings.OldOf(seen.Count));
-        if (deviation > _tolerance) faults.Add("the length of the old sublist is outside its tolerance");
+        _young.CheckConsistency(seen, errors);
+        if (seen.Any(entry => GetSublist(entry) == _old)) errors.Add("the young sublist has an entry marked as old");
+        _old.CheckConsistency(seen, errors);
+        int markedOld = seen.Count(entry => GetSublist(entry) == _old);
+        if (markedOld != _old.Count) errors.Add("the old sublist has an entry marked as young");
+        _stamps.CheckConsistency(seen, errors);
+        int deviation = Math.Abs(_old.Count - _settings.GetTargetOldCount(seen.Count));
+        if (deviation > _tolerance) errors.Add("the length of the old sublist is outside its tolerance");
         return seen;
     }
 
-    private LinkedQueue PartOf(uint entry) => _entries.GetBits(entry) == OldBit ? _old : _young;
+    private LinkedQueue GetSublist(uint entry) => _entries.GetBits(entry) == OldBit ? _old : _young;
 
     /// <summary>
     /// Moves entries between the young and old sublists until the old sublist's length is within the tolerance of its
     /// target.
     /// </summary>
-    private void Balance()
+    private void Rebalance()
     {
-        int wanted = _settings.OldOf(Count);
-        while (_old.Count > wanted + _tolerance)
+        int targetOldCount = _settings.GetTargetOldCount(Count);
+        while (_old.Count > targetOldCount + _tolerance)
         {
             uint entry = _old.Front;
-            int charge = _entries.Charge(entry);
+            int charge = _entries.GetCharge(entry);
             _old.Remove(entry, charge);
             _young.PushBack(entry, charge);
             _entries.SetBits(entry, 0);
         }
 
-        while (_old.Count + _tolerance < wanted)
+        while (_old.Count + _tolerance < targetOldCount)
         {
             uint entry = _young.Back;
-            int charge = _entries.Charge(entry);
+            int charge = _entries.GetCharge(entry);
             _young.Remove(entry, charge);
             _old.PushFront(entry, charge);
             _entries.SetBits(entry, OldBit);

@@ -5,8 +5,8 @@ internal sealed record MidpointSettings
 {
     public const int DefaultOldPercent = 37;
 
-    private const int Whole = 1024;
-    private const int ThreeEighths = Whole * 3 / 8;
+    private const int RatioScale = 1024;
+    private const int ThreeEighths = RatioScale * 3 / 8;
 
     /// <summary>
     /// The percentage of the LRU list that forms the old sublist, where new entries start: 5 to 95, like
@@ -35,9 +35,9 @@ internal sealed record MidpointSettings
     /// Returns the target length of the old sublist for a list of <paramref name="entries"/> entries. Rounds to the
     /// nearest integer, whereas InnoDB rounds down.
     /// </summary>
-    public int OldOf(int entries)
+    public int GetTargetOldCount(int entries)
     {
-        int part = OldPercent == DefaultOldPercent ? ThreeEighths : OldPercent * Whole / 100;
-        return (int)(((long)entries * part + Whole / 2) / Whole);
+        int oldRatio = OldPercent == DefaultOldPercent ? ThreeEighths : OldPercent * RatioScale / 100;
+        return (int)(((long)entries * oldRatio + RatioScale / 2) / RatioScale);
     }
 }

@@ -22,16 +22,16 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     // a new entry stays pending, outside both queues, until the next call other than Evict.
     //
     // Source: Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023.
-    private const int MostHits = 3;
+    private const int MaxHits = 3;
     private const int MainBit = 4;
 
-    private readonly PolicyEntries _entries;
+    private readonly PolicyEntryAccessor _entries;
     private readonly LinkedQueue _small;
     private readonly LinkedQueue _main;
     private readonly GhostQueue _ghosts;
     private readonly int _threshold;
-    private uint _arriving;
-    private int _arrivingCharge;
+    private uint _pending;
+    private int _pendingCharge;
 
     /// <summary>Creates an empty S3-FIFO policy.</summary>
     /// <param name="entries">The accessor for the shard's entries.</param>
@@ -42,121 +42,121 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     /// <param name="threshold">
     /// The number of hits, 1 to 3, that an entry needs to move from the small queue to the main queue.
     /// </param>
-    public S3FifoPolicy(PolicyEntries entries, long capacity, long expectedEntries, int threshold = 2)
+    public S3FifoPolicy(PolicyEntryAccessor entries, long capacity, long expectedEntries, int threshold = 2)
     {
         _entries = entries;
         _small = new LinkedQueue(entries, "small");
         _main = new LinkedQueue(entries, "main");
-        _ghosts = new GhostQueue(GhostsFor(expectedEntries));
+        _ghosts = new GhostQueue(GetGhostCapacity(expectedEntries));
         _threshold = threshold;
         Capacity = capacity;
     }
 
     public long Capacity { get; set; }
 
-    public long Charged => _small.Charged + _main.Charged + _arrivingCharge;
+    public long TotalCharge => _small.TotalCharge + _main.TotalCharge + _pendingCharge;
 
     public long OverheadBytes => _ghosts.Bytes;
 
     public void Add(uint entry, ulong hash, long now)
     {
-        LetIn();
-        _arriving = entry;
-        _arrivingCharge = _entries.Charge(entry);
-        _entries.SetBits(entry, _ghosts.Take(hash) ? MainBit : 0);
+        EnqueuePending();
+        _pending = entry;
+        _pendingCharge = _entries.GetCharge(entry);
+        _entries.SetBits(entry, _ghosts.Remove(hash) ? MainBit : 0);
     }
 
-    public void Hit(uint entry, ulong hash, long now)
+    public void RecordHit(uint entry, ulong hash, long now)
     {
-        LetIn();
+        EnqueuePending();
         int bits = _entries.GetBits(entry);
-        if ((bits & MostHits) < MostHits) _entries.SetBits(entry, bits + 1);
+        if ((bits & MaxHits) < MaxHits) _entries.SetBits(entry, bits + 1);
     }
 
-    public void Miss(ulong hash)
+    public void RecordMiss(ulong hash)
     {
         // Misses are ignored. The ghost queue is checked later, when the key is added.
     }
 
     public void Remove(uint entry, ulong hash)
     {
-        LetIn();
-        QueueOf(entry).Remove(entry);
+        EnqueuePending();
+        GetQueue(entry).Remove(entry);
     }
 
     public void Resize(uint entry, int oldCharge, ulong hash, long now)
     {
-        if (entry == _arriving) _arrivingCharge = oldCharge;
-        LetIn();
-        QueueOf(entry).Recharge(entry, oldCharge);
-        Hit(entry, hash, now);
+        if (entry == _pending) _pendingCharge = oldCharge;
+        EnqueuePending();
+        GetQueue(entry).UpdateCharge(entry, oldCharge);
+        RecordHit(entry, hash, now);
     }
 
     public void Move(uint from, uint to)
     {
-        if (from == _arriving) _arriving = to;
-        else QueueOf(to).Moved(to);
+        if (from == _pending) _pending = to;
+        else GetQueue(to).OnRelocated(to);
     }
 
     public uint Evict(long now)
     {
-        long mainShare = Capacity - Capacity / 10;
+        long mainCapacity = Capacity - Capacity / 10;
         while (_small.Count + _main.Count > 0)
         {
-            bool fromMain = _main.Charged > mainShare || _small.Count == 0;
-            uint victim = fromMain ? LeaveMain() : LeaveSmall();
+            bool fromMain = _main.TotalCharge > mainCapacity || _small.Count == 0;
+            uint victim = fromMain ? EvictFromMain() : EvictFromSmall();
             if (victim != 0) return victim;
         }
 
-        LetIn();
-        uint only = _small.Back != 0 ? _small.Back : _main.Back;
-        if (only != 0) QueueOf(only).Remove(only);
-        return only;
+        EnqueuePending();
+        uint lastEntry = _small.Back != 0 ? _small.Back : _main.Back;
+        if (lastEntry != 0) GetQueue(lastEntry).Remove(lastEntry);
+        return lastEntry;
     }
 
-    public IReadOnlyCollection<uint> Check(ICollection<string> faults)
+    public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
-        LetIn();
+        EnqueuePending();
         HashSet<uint> seen = [];
-        _small.Check(seen, faults);
-        if (seen.Any(entry => QueueOf(entry) != _small)) faults.Add("the small queue has an entry marked as main");
-        _main.Check(seen, faults);
-        int markedMain = seen.Count(entry => QueueOf(entry) == _main);
-        if (markedMain != _main.Count) faults.Add("the main queue has an entry marked as small");
+        _small.CheckConsistency(seen, errors);
+        if (seen.Any(entry => GetQueue(entry) != _small)) errors.Add("the small queue has an entry marked as main");
+        _main.CheckConsistency(seen, errors);
+        int markedMain = seen.Count(entry => GetQueue(entry) == _main);
+        if (markedMain != _main.Count) errors.Add("the main queue has an entry marked as small");
         return seen;
     }
 
-    private static long GhostsFor(long entries) => entries * 9 / 10;
+    private static long GetGhostCapacity(long entries) => entries * 9 / 10;
 
-    private LinkedQueue QueueOf(uint entry) => (_entries.GetBits(entry) & MainBit) != 0 ? _main : _small;
+    private LinkedQueue GetQueue(uint entry) => (_entries.GetBits(entry) & MainBit) != 0 ? _main : _small;
 
-    private void LetIn()
+    private void EnqueuePending()
     {
-        if (_arriving == 0) return;
-        QueueOf(_arriving).PushFront(_arriving, _arrivingCharge);
-        _arriving = 0;
-        _arrivingCharge = 0;
+        if (_pending == 0) return;
+        GetQueue(_pending).PushFront(_pending, _pendingCharge);
+        _pending = 0;
+        _pendingCharge = 0;
         int entries = _small.Count + _main.Count;
-        if (GhostsFor(entries) > _ghosts.Room) _ghosts.Resize(GhostsFor(entries + entries / 4));
+        if (GetGhostCapacity(entries) > _ghosts.Capacity) _ghosts.Resize(GetGhostCapacity(entries + entries / 4));
     }
 
     /// <summary>
     /// Removes and returns the oldest entry without hits from the main queue. Older entries that have hits are
     /// reinserted with one hit fewer.
     /// </summary>
-    private uint LeaveMain()
+    private uint EvictFromMain()
     {
         while (true)
         {
             uint entry = _main.Back;
             int bits = _entries.GetBits(entry);
-            if ((bits & MostHits) == 0)
+            if ((bits & MaxHits) == 0)
             {
                 _main.Remove(entry);
                 return entry;
             }
 
-            _main.Touch(entry);
+            _main.MoveToFront(entry);
             _entries.SetBits(entry, bits - 1);
         }
     }
@@ -166,15 +166,15 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     /// entries that have enough hits move to the main queue.
     /// </summary>
     /// <returns>The evicted entry, or 0 if all entries moved to the main queue.</returns>
-    private uint LeaveSmall()
+    private uint EvictFromSmall()
     {
         for (uint entry = _small.Back; entry != 0; entry = _small.Back)
         {
-            int charge = _entries.Charge(entry);
+            int charge = _entries.GetCharge(entry);
             _small.Remove(entry, charge);
             if (_entries.GetBits(entry) < _threshold)
             {
-                _ghosts.Add(_entries.Hash(entry));
+                _ghosts.Add(_entries.ComputeHash(entry));
                 return entry;
             }
 

@@ -15,45 +15,45 @@ internal sealed class ShadowCache
     private const int Window = 0;
     private const int Probation = 1;
     private const int Protected = 2;
-    private const int Rings = 3;
-    private const int RingShift = 2;
-    private const int TimesMask = (1 << RingShift) - 1;
+    private const int QueueCount = 3;
+    private const int QueueShift = 2;
+    private const int FrequencyMask = (1 << QueueShift) - 1;
 
-    private readonly int _room;
-    private readonly uint[] _prints;
+    private readonly int _nodeCapacity;
+    private readonly uint[] _fingerprints;
     private readonly ushort[] _previous;
     private readonly ushort[] _next;
     private readonly ushort[] _chain;
     private readonly ushort[] _heads;
     private readonly byte[] _states;
-    private readonly int[] _counts = new int[Rings];
-    private readonly double _share;
+    private readonly int[] _counts = new int[QueueCount];
+    private readonly double _windowFraction;
     private int _capacity;
     private int _windowSize;
     private int _protectedSize;
     private ushort _free;
-    private AdmissionGate _gate;
+    private AdmissionPolicy _admission;
 
     /// <summary>Creates an empty shadow cache.</summary>
-    /// <param name="most">The maximum value to which <see cref="Capacity"/> will be set.</param>
-    /// <param name="setting">The window size and admission mode to simulate.</param>
-    public ShadowCache(int most, PolicySetting setting)
+    /// <param name="maxCapacity">The maximum value to which <see cref="Capacity"/> will be set.</param>
+    /// <param name="parameters">The window size and admission mode to simulate.</param>
+    public ShadowCache(int maxCapacity, WTinyLfuParameters parameters)
     {
-        _share = setting.Window;
-        _gate = new AdmissionGate(setting.IsStrict);
-        _room = most + 1;
-        int nodes = _room + 1 + Rings;
-        _prints = new uint[nodes];
+        _windowFraction = parameters.WindowFraction;
+        _admission = new AdmissionPolicy(parameters.IsStrict);
+        _nodeCapacity = maxCapacity + 1;
+        int nodes = _nodeCapacity + 1 + QueueCount;
+        _fingerprints = new uint[nodes];
         _previous = new ushort[nodes];
         _next = new ushort[nodes];
         _chain = new ushort[nodes];
         _states = new byte[nodes];
-        _heads = new ushort[BitOperations.RoundUpToPowerOf2((uint)most)];
-        for (int ring = 0; ring < Rings; ring++) _previous[End(ring)] = _next[End(ring)] = End(ring);
-        for (int node = 1; node <= _room; node++) Free(node);
+        _heads = new ushort[BitOperations.RoundUpToPowerOf2((uint)maxCapacity)];
+        for (int queue = 0; queue < QueueCount; queue++) _previous[GetSentinel(queue)] = _next[GetSentinel(queue)] = GetSentinel(queue);
+        for (int node = 1; node <= _nodeCapacity; node++) Free(node);
     }
 
-    public long Bytes => _prints.Length * 11L + _heads.Length * 2L;
+    public long Bytes => _fingerprints.Length * 11L + _heads.Length * 2L;
 
     public int Count => _counts[Window] + _counts[Probation] + _counts[Protected];
 
@@ -65,94 +65,94 @@ internal sealed class ShadowCache
         get => _capacity;
         set
         {
-            _capacity = Math.Clamp(value, 1, _room - 1);
-            _windowSize = Math.Clamp((int)Math.Round(_share * _capacity), 1, _capacity);
-            _protectedSize = (int)(WTinyLfuPolicy.ProtectedPart * (_capacity - _windowSize));
+            _capacity = Math.Clamp(value, 1, _nodeCapacity - 1);
+            _windowSize = Math.Clamp((int)Math.Round(_windowFraction * _capacity), 1, _capacity);
+            _protectedSize = (int)(WTinyLfuPolicy.ProtectedFraction * (_capacity - _windowSize));
         }
     }
 
     /// <summary>
     /// Simulates a request: records a hit if the key is cached, and otherwise adds the key and evicts as needed.
     /// </summary>
-    /// <param name="print">The key's fingerprint.</param>
-    /// <param name="times">The key's recent request frequency, including this request. Used only on a miss.</param>
+    /// <param name="fingerprint">The key's fingerprint.</param>
+    /// <param name="frequency">The key's recent request frequency, including this request. Used only on a miss.</param>
     /// <returns>True for a hit, false for a miss.</returns>
-    public bool Ask(uint print, int times)
+    public bool Access(uint fingerprint, int frequency)
     {
-        int node = Find(print);
+        int node = Find(fingerprint);
         if (node != 0)
         {
-            Hit(node);
+            RecordHit(node);
             return true;
         }
 
         node = _free;
         _free = _chain[node];
-        _prints[node] = print;
-        _states[node] = (byte)times;
-        ref ushort head = ref HeadOf(print);
+        _fingerprints[node] = fingerprint;
+        _states[node] = (byte)frequency;
+        ref ushort head = ref GetChainHead(fingerprint);
         _chain[node] = head;
         head = (ushort)node;
         Link(node, Window);
-        while (Count <= _capacity && _counts[Window] > _windowSize) Pass(Last(Window), Probation);
-        while (Count > _capacity) Drop(Victim());
+        while (Count <= _capacity && _counts[Window] > _windowSize) MoveToQueue(GetBack(Window), Probation);
+        while (Count > _capacity) Evict(SelectVictim());
         return false;
     }
 
-    private ushort End(int ring) => (ushort)(_room + 1 + ring);
+    private ushort GetSentinel(int queue) => (ushort)(_nodeCapacity + 1 + queue);
 
-    private int Last(int ring) => _previous[End(ring)];
+    private int GetBack(int queue) => _previous[GetSentinel(queue)];
 
-    private ref ushort HeadOf(uint print) => ref _heads[(print * 0x85EB_CA6B) >> 7 & (uint)(_heads.Length - 1)];
+    private ref ushort GetChainHead(uint fingerprint) => ref _heads[(fingerprint * 0x85EB_CA6B) >> 7 & (uint)(_heads.Length - 1)];
 
-    private int Find(uint print)
+    private int Find(uint fingerprint)
     {
-        int node = HeadOf(print);
-        while (node != 0 && _prints[node] != print) node = _chain[node];
+        int node = GetChainHead(fingerprint);
+        while (node != 0 && _fingerprints[node] != fingerprint) node = _chain[node];
         return node;
     }
 
-    private int RingOf(int node) => _states[node] >> RingShift;
+    private int GetQueue(int node) => _states[node] >> QueueShift;
 
-    private int TimesOf(int node) => _states[node] & TimesMask;
+    private int GetFrequency(int node) => _states[node] & FrequencyMask;
 
-    private void Hit(int node)
+    private void RecordHit(int node)
     {
-        if (TimesOf(node) < FrequencySketch.Most) _states[node]++;
-        if (RingOf(node) == Window) Pass(node, Window);
+        if (GetFrequency(node) < FrequencySketch.MaxFrequency) _states[node]++;
+        if (GetQueue(node) == Window) MoveToQueue(node, Window);
         else Protect(node);
     }
 
     private void Protect(int node)
     {
-        Pass(node, Protected);
-        while (_counts[Protected] > _protectedSize) Pass(Last(Protected), Probation);
+        MoveToQueue(node, Protected);
+        while (_counts[Protected] > _protectedSize) MoveToQueue(GetBack(Protected), Probation);
     }
 
-    private int Victim()
+    private int SelectVictim()
     {
-        int main = Last(_counts[Probation] > 0 ? Probation : Protected);
-        if (main == End(Protected)) return Last(Window);
-        if (_counts[Window] <= _windowSize) return main;
-        int candidate = Last(Window);
-        switch (_gate.Hold(TimesOf(candidate), TimesOf(main)))
+        int victim = GetBack(_counts[Probation] > 0 ? Probation : Protected);
+        if (victim == GetSentinel(Protected)) return GetBack(Window);
+        if (_counts[Window] <= _windowSize) return victim;
+        int candidate = GetBack(Window);
+        switch (_admission.Decide(GetFrequency(candidate), GetFrequency(victim)))
         {
-            case Contest.Admit:
-                Pass(candidate, Probation);
-                return main;
-            case Contest.RejectAndAge:
-                if (TimesOf(main) > 0) _states[main]--;
-                Protect(main);
+            case AdmissionDecision.Admit:
+                MoveToQueue(candidate, Probation);
+                return victim;
+            case AdmissionDecision.RejectAndAge:
+                if (GetFrequency(victim) > 0) _states[victim]--;
+                Protect(victim);
                 break;
         }
 
         return candidate;
     }
 
-    private void Drop(int node)
+    private void Evict(int node)
     {
         Unlink(node);
-        ref ushort link = ref HeadOf(_prints[node]);
+        ref ushort link = ref GetChainHead(_fingerprints[node]);
         while (link != node) link = ref _chain[link];
         link = _chain[node];
         Free(node);
@@ -164,28 +164,28 @@ internal sealed class ShadowCache
         _free = (ushort)node;
     }
 
-    private void Pass(int node, int ring)
+    private void MoveToQueue(int node, int queue)
     {
         Unlink(node);
-        Link(node, ring);
+        Link(node, queue);
     }
 
-    private void Link(int node, int ring)
+    private void Link(int node, int queue)
     {
-        ushort end = End(ring);
-        ushort first = _next[end];
-        _previous[node] = end;
+        ushort sentinel = GetSentinel(queue);
+        ushort first = _next[sentinel];
+        _previous[node] = sentinel;
         _next[node] = first;
         _previous[first] = (ushort)node;
-        _next[end] = (ushort)node;
-        _states[node] = (byte)(ring << RingShift | TimesOf(node));
-        _counts[ring]++;
+        _next[sentinel] = (ushort)node;
+        _states[node] = (byte)(queue << QueueShift | GetFrequency(node));
+        _counts[queue]++;
     }
 
     private void Unlink(int node)
     {
         _next[_previous[node]] = _next[node];
         _previous[_next[node]] = _previous[node];
-        _counts[RingOf(node)]--;
+        _counts[GetQueue(node)]--;
     }
 }

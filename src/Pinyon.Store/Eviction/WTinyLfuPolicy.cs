@@ -9,7 +9,7 @@ namespace Pinyon.Store.Eviction;
 /// </summary>
 internal sealed class WTinyLfuPolicy : IEvictionPolicy
 {
-    // A new entry enters the LRU window. When it reaches the back of the window, AdmissionGate compares it with the
+    // A new entry enters the LRU window. When it reaches the back of the window, AdmissionPolicy compares it with the
     // next victim of the main region, and one of the two is evicted. The main region is a segmented LRU: an entry stays
     // in the probation queue until it is hit, and then moves to the protected queue.
     //
@@ -30,7 +30,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     //
     // The best window size depends on the workload: about 20% of the capacity for databases, almost none for scans and
     // loops, and 100% (plain LRU) when past frequency does not predict requests. The best admission mode varies too.
-    // PolicySteering simulates nine configurations on a sample of the keys to select both. When the window size
+    // WTinyLfuTuner simulates nine configurations on a sample of the keys to select both. When the window size
     // changes, each request moves at most four entries between queues, so there is no pause.
     //
     // Cost: 1.5 bytes of sketch per entry, plus at most 120 KB per shard for the shadow caches.
@@ -41,39 +41,39 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// <summary>
     /// The maximum fraction of the main region (probation plus protected) that the protected queue may occupy.
     /// </summary>
-    public const double ProtectedPart = 0.8;
+    public const double ProtectedFraction = 0.8;
 
     // The number of cache entries per 64-byte block of the frequency sketch. Doubling the sketch (21 entries per block)
     // closes only 1% more of the hit-rate gap to the optimal policy when the capacity is in entries. When the capacity
     // is in bytes, the extra memory displaces entries.
     private const int EntriesPerBlock = 42;
     private const int QueueShift = 2;
-    private const int TimesMask = (1 << QueueShift) - 1;
-    private const int InWindow = 0;
-    private const int OnProbation = 1;
-    private const int IsProtected = 2;
-    private const int MovesPerRequest = 4;
-    private const int FewestForAverage = 64;
+    private const int FrequencyMask = (1 << QueueShift) - 1;
+    private const int WindowQueue = 0;
+    private const int ProbationQueue = 1;
+    private const int ProtectedQueue = 2;
+    private const int MaxMovesPerRequest = 4;
+    private const int MinEntriesForAverage = 64;
 
     // Admission starts when the window is within capacity / SlackDivisor of its target size. The margin is needed
     // because a shard that is out of pages evicts before it adds: the window is still within its target at that moment,
     // but the new entry is about to overfill it.
-    private const int SlackPart = 128;
+    private const int SlackDivisor = 128;
 
-    private readonly PolicyEntries _entries;
+    private readonly PolicyEntryAccessor _entries;
     private readonly LinkedQueue[] _queues;
     private readonly LinkedQueue _window;
     private readonly LinkedQueue _probation;
     private readonly LinkedQueue _protected;
     private readonly FrequencySketch _sketch;
-    private readonly PolicySteering _steering;
-    private readonly long _expected;
+    private readonly WTinyLfuTuner _tuner;
+    private readonly long _expectedEntries;
     private long _capacity;
-    private long _windowRoom;
+    private long _windowCapacity;
     private long _slack;
-    private long _protectedRoom;
-    private long _untilSteering = 1;
-    private AdmissionGate _gate;
+    private long _protectedCapacity;
+    private long _requestsUntilTuning = 1;
+    private AdmissionPolicy _admission;
 
     /// <summary>Creates an empty W-TinyLFU policy.</summary>
     /// <param name="entries">The accessor for the shard's entries.</param>
@@ -81,16 +81,16 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// <param name="expectedEntries">
     /// The estimated number of entries. The frequency sketch grows if the estimate is too low.
     /// </param>
-    public WTinyLfuPolicy(PolicyEntries entries, long capacity, long expectedEntries)
+    public WTinyLfuPolicy(PolicyEntryAccessor entries, long capacity, long expectedEntries)
     {
         _entries = entries;
         _window = new LinkedQueue(entries, "window");
         _probation = new LinkedQueue(entries, "probation");
         _protected = new LinkedQueue(entries, "protected");
         _queues = [_window, _probation, _protected];
-        _expected = Math.Max(expectedEntries, 1);
-        _sketch = new FrequencySketch(_expected, EntriesPerBlock);
-        _steering = new PolicySteering(_expected, capacity);
+        _expectedEntries = Math.Max(expectedEntries, 1);
+        _sketch = new FrequencySketch(_expectedEntries, EntriesPerBlock);
+        _tuner = new WTinyLfuTuner(_expectedEntries, capacity);
         Capacity = capacity;
     }
 
@@ -100,118 +100,118 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         set
         {
             _capacity = value;
-            _windowRoom = Math.Max((long)Math.Round(_steering.Setting.Window * value), 1);
-            _slack = value / SlackPart;
-            _protectedRoom = (long)(ProtectedPart * (value - _windowRoom));
+            _windowCapacity = Math.Max((long)Math.Round(_tuner.Parameters.WindowFraction * value), 1);
+            _slack = value / SlackDivisor;
+            _protectedCapacity = (long)(ProtectedFraction * (value - _windowCapacity));
         }
     }
 
-    public long Charged => _window.Charged + MainCharged;
+    public long TotalCharge => _window.TotalCharge + MainCharge;
 
-    public long OverheadBytes => _sketch.Bytes + _steering.Bytes;
+    public long OverheadBytes => _sketch.Bytes + _tuner.Bytes;
 
     /// <summary>The fraction of the capacity that is currently assigned to the LRU window, from 0 to 1.</summary>
-    public double WindowShare => _steering.Setting.Window;
+    public double WindowFraction => _tuner.Parameters.WindowFraction;
 
     /// <summary>
-    /// Whether the <see cref="AdmissionGate"/> currently uses strict mode, in which a candidate loses ties.
+    /// Whether the <see cref="AdmissionPolicy"/> currently uses strict mode, in which a candidate loses ties.
     /// </summary>
-    public bool IsStrict => _gate.IsStrict;
+    public bool IsStrict => _admission.IsStrict;
 
-    private long MainCharged => _probation.Charged + _protected.Charged;
+    private long MainCharge => _probation.TotalCharge + _protected.TotalCharge;
 
     private int Count => _window.Count + _probation.Count + _protected.Count;
 
     public void Add(uint entry, ulong hash, long now)
     {
-        uint print = FrequencySketch.Print(hash);
-        Asked(print);
-        _steering.Enter(print);
-        _sketch.Fit(Count + 1);
-        _entries.SetBits(entry, Bits(InWindow, Math.Min(_sketch.Estimate(print) + 1, FrequencySketch.Most)));
+        uint fingerprint = FrequencySketch.GetFingerprint(hash);
+        RecordRequest(fingerprint);
+        _tuner.OnAdded(fingerprint);
+        _sketch.EnsureCapacity(Count + 1);
+        _entries.SetBits(entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
         _window.PushFront(entry);
-        Settle();
+        Rebalance();
     }
 
-    public void Hit(uint entry, ulong hash, long now)
+    public void RecordHit(uint entry, ulong hash, long now)
     {
-        Asked(FrequencySketch.Print(hash));
+        RecordRequest(FrequencySketch.GetFingerprint(hash));
         int bits = _entries.GetBits(entry);
-        if ((bits & TimesMask) < FrequencySketch.Most) _entries.SetBits(entry, ++bits);
-        if (Charged < _capacity / 2) return;
+        if ((bits & FrequencyMask) < FrequencySketch.MaxFrequency) _entries.SetBits(entry, ++bits);
+        if (TotalCharge < _capacity / 2) return;
         switch (bits >> QueueShift)
         {
-            case InWindow:
-                _window.Touch(entry);
+            case WindowQueue:
+                _window.MoveToFront(entry);
                 break;
-            case OnProbation:
-                Pass(entry, _probation, IsProtected);
+            case ProbationQueue:
+                MoveToQueue(entry, _probation, ProtectedQueue);
                 break;
             default:
-                _protected.Touch(entry);
+                _protected.MoveToFront(entry);
                 break;
         }
 
-        Settle();
+        Rebalance();
     }
 
-    public void Miss(ulong hash)
+    public void RecordMiss(ulong hash)
     {
         // Misses are ignored. The value that is loaded after a miss arrives through Add, which counts the request once.
     }
 
     public void Remove(uint entry, ulong hash)
     {
-        _steering.Leave(FrequencySketch.Print(hash));
-        QueueOf(entry).Remove(entry);
+        _tuner.OnRemoved(FrequencySketch.GetFingerprint(hash));
+        GetQueue(entry).Remove(entry);
     }
 
     public void Resize(uint entry, int oldCharge, ulong hash, long now)
     {
-        QueueOf(entry).Recharge(entry, oldCharge);
-        Hit(entry, hash, now);
+        GetQueue(entry).UpdateCharge(entry, oldCharge);
+        RecordHit(entry, hash, now);
     }
 
-    public void Move(uint from, uint to) => QueueOf(to).Moved(to);
+    public void Move(uint from, uint to) => GetQueue(to).OnRelocated(to);
 
     public uint Evict(long now)
     {
-        uint victim = Victim();
+        uint victim = SelectVictim();
         if (victim == 0) return 0;
-        ulong hash = _entries.Hash(victim);
-        _sketch.Remember(FrequencySketch.Print(hash), TimesOf(victim));
+        ulong hash = _entries.ComputeHash(victim);
+        _sketch.RaiseTo(FrequencySketch.GetFingerprint(hash), GetFrequency(victim));
         Remove(victim, hash);
         _entries.Prefetch(_window.Back);
         _entries.Prefetch(_probation.Back);
         return victim;
     }
 
-    public IReadOnlyCollection<uint> Check(ICollection<string> faults)
+    public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];
         for (int i = 0; i < _queues.Length; i++)
         {
             HashSet<uint> before = [.. seen];
-            _queues[i].Check(seen, faults);
-            bool hasWrongBits = seen.Except(before).Any(entry => QueueOf(entry) != _queues[i]);
-            if (hasWrongBits) faults.Add($"queue {i} has an entry whose policy bits name another queue");
+            _queues[i].CheckConsistency(seen, errors);
+            bool hasWrongBits = seen.Except(before).Any(entry => GetQueue(entry) != _queues[i]);
+            if (hasWrongBits) errors.Add($"queue {i} has an entry whose policy bits name another queue");
         }
 
         return seen;
     }
 
-    private uint Victim()
+    private uint SelectVictim()
     {
         uint victim = _probation.Back != 0 ? _probation.Back : _protected.Back;
         uint candidate = _window.Back;
         if (victim == 0) return candidate;
-        if (candidate == 0 || _window.Charged <= _windowRoom - _slack) return victim;
-        switch (_gate.Hold(TimesOf(candidate), TimesOf(victim)))
+        if (candidate == 0 || _window.TotalCharge <= _windowCapacity - _slack) return victim;
+        switch (_admission.Decide(GetFrequency(candidate), GetFrequency(victim)))
         {
-            case Contest.Admit:
-                Pass(candidate, _window, OnProbation);
+            case AdmissionDecision.Admit:
+                MoveToQueue(candidate, _window, ProbationQueue);
                 return victim;
-            case Contest.RejectAndAge:
+            case AdmissionDecision.RejectAndAge:
                 Age(victim);
                 break;
         }
@@ -225,39 +225,39 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// </summary>
     private void Age(uint entry)
     {
-        if (TimesOf(entry) > 0) _entries.SetBits(entry, _entries.GetBits(entry) - 1);
-        Pass(entry, QueueOf(entry), IsProtected);
+        if (GetFrequency(entry) > 0) _entries.SetBits(entry, _entries.GetBits(entry) - 1);
+        MoveToQueue(entry, GetQueue(entry), ProtectedQueue);
     }
 
-    private static int Bits(int queue, int times) => queue << QueueShift | times;
+    private static int EncodeBits(int queue, int frequency) => queue << QueueShift | frequency;
 
-    private int TimesOf(uint entry) => _entries.GetBits(entry) & TimesMask;
+    private int GetFrequency(uint entry) => _entries.GetBits(entry) & FrequencyMask;
 
-    private LinkedQueue QueueOf(uint entry) => _queues[_entries.GetBits(entry) >> QueueShift];
+    private LinkedQueue GetQueue(uint entry) => _queues[_entries.GetBits(entry) >> QueueShift];
 
-    private void Pass(uint entry, LinkedQueue from, int to)
+    private void MoveToQueue(uint entry, LinkedQueue from, int to)
     {
-        int charge = _entries.Charge(entry);
+        int charge = _entries.GetCharge(entry);
         from.Remove(entry, charge);
         _queues[to].PushFront(entry, charge);
-        _entries.SetBits(entry, Bits(to, TimesOf(entry)));
+        _entries.SetBits(entry, EncodeBits(to, GetFrequency(entry)));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private void Asked(uint print)
+    private void RecordRequest(uint fingerprint)
     {
-        _steering.Ask(print);
-        if (--_untilSteering == 0) Steer();
+        _tuner.RecordRequest(fingerprint);
+        if (--_requestsUntilTuning == 0) Tune();
     }
 
-    private void Steer()
+    private void Tune()
     {
         // Estimate the capacity in entries from the average charge of the current entries.
-        long fit = Count < FewestForAverage ? _expected : (long)((double)_capacity * Count / Math.Max(Charged, 1));
-        _untilSteering = Math.Max(Math.Min(fit, Count) / 4, 16);
-        _steering.Fit(fit);
-        _steering.Steer();
-        _gate.IsStrict = _steering.Setting.IsStrict;
+        long entryCapacity = Count < MinEntriesForAverage ? _expectedEntries : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
+        _requestsUntilTuning = Math.Max(Math.Min(entryCapacity, Count) / 4, 16);
+        _tuner.Resize(entryCapacity);
+        _tuner.Tune();
+        _admission.IsStrict = _tuner.Parameters.IsStrict;
         Capacity = _capacity;
     }
 
@@ -265,28 +265,28 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// Moves a few entries between the window, probation and protected queues to bring each queue closer to its target
     /// size.
     /// </summary>
-    private void Settle()
+    private void Rebalance()
     {
         // Move the window's excess entries to probation only while the main region has free space. The shard reports
         // most hits while the policy is one entry over capacity, so this must work then too. The slack prevents an
         // entry from displacing a victim without an admission decision.
-        long mainRoom = _capacity - _windowRoom;
-        for (int i = 0; i < MovesPerRequest && _window.Charged > _windowRoom; i++)
+        long mainCapacity = _capacity - _windowCapacity;
+        for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge > _windowCapacity; i++)
         {
-            if (MainCharged >= mainRoom - _slack) break;
-            Pass(_window.Back, _window, OnProbation);
+            if (MainCharge >= mainCapacity - _slack) break;
+            MoveToQueue(_window.Back, _window, ProbationQueue);
         }
 
-        for (int i = 0; i < MovesPerRequest && _window.Charged < _windowRoom; i++)
+        for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge < _windowCapacity; i++)
         {
-            if (MainCharged <= mainRoom) break;
+            if (MainCharge <= mainCapacity) break;
             uint entry = _probation.Back != 0 ? _probation.Back : _protected.Back;
-            Pass(entry, QueueOf(entry), InWindow);
+            MoveToQueue(entry, GetQueue(entry), WindowQueue);
         }
 
-        for (int i = 0; i < MovesPerRequest && _protected.Charged > _protectedRoom; i++)
+        for (int i = 0; i < MaxMovesPerRequest && _protected.TotalCharge > _protectedCapacity; i++)
         {
-            Pass(_protected.Back, _protected, OnProbation);
+            MoveToQueue(_protected.Back, _protected, ProbationQueue);
         }
     }
 }

@@ -13,15 +13,15 @@ internal static class Expiry
     /// <param name="expiresAt">
     /// The time at which the time to live ends, in milliseconds, or 0 for no time to live.
     /// </param>
-    /// <param name="idle">
+    /// <param name="timeToIdle">
     /// The time to idle in milliseconds, or 0 for none. If adding it to <paramref name="now"/> would overflow, it is
     /// treated as none.
     /// </param>
     /// <param name="now">The time of the entry's last access, in milliseconds.</param>
-    public static long Of(long expiresAt, long idle, long now)
+    public static long Compute(long expiresAt, long timeToIdle, long now)
     {
         long absolute = expiresAt == 0 ? Never : expiresAt;
-        long sliding = idle == 0 || idle > Never - now ? Never : now + idle;
+        long sliding = timeToIdle == 0 || timeToIdle > Never - now ? Never : now + timeToIdle;
         return Math.Min(absolute, sliding);
     }
 }

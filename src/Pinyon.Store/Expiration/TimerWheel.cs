@@ -33,59 +33,59 @@ internal sealed class TimerWheel(EntryMemory entries)
     // first entry is the bucket's index plus one. No entry reference is that small, because a region's first page holds
     // no entries. A "previous" link of 0 means that the entry is not in the wheel.
     private const int DigitBits = 6;
-    private const int SlotsPerLevel = 1 << DigitBits;
+    private const int BucketsPerLevel = 1 << DigitBits;
     private const int Levels = 11;
-    private const int Slots = Levels * SlotsPerLevel;
+    private const int BucketCount = Levels * BucketsPerLevel;
 
     /// <summary>The memory that the timer wheel's arrays use, in bytes.</summary>
-    public const int Bytes = Slots * sizeof(uint) + Levels * sizeof(ulong);
+    public const int Bytes = BucketCount * sizeof(uint) + Levels * sizeof(ulong);
 
-    private readonly uint[] _slots = new uint[Slots];
-    private readonly ulong[] _used = new ulong[Levels];
+    private readonly uint[] _buckets = new uint[BucketCount];
+    private readonly ulong[] _occupied = new ulong[Levels];
     private ulong _time;
 
     /// <summary>
     /// Adds an entry to the wheel bucket for its expiration time. The entry must not be in the wheel already. An entry
     /// that never expires is not added.
     /// </summary>
-    public void Arm(uint entry)
+    public void Schedule(uint entry)
     {
-        entries.PreviousInSlot(entry) = 0;
-        long endsAt = entries.EndsAt(entry);
-        if (endsAt == Expiry.Never) return;
+        entries.PreviousInBucket(entry) = 0;
+        long expirationTime = entries.ExpirationTime(entry);
+        if (expirationTime == Expiry.Never) return;
 
-        ulong end = Math.Max((ulong)endsAt, _time);
-        ulong differing = end ^ _time;
+        ulong dueTime = Math.Max((ulong)expirationTime, _time);
+        ulong differing = dueTime ^ _time;
         int level = differing == 0 ? 0 : BitOperations.Log2(differing) / DigitBits;
-        Link(entry, level, (int)(end >> (level * DigitBits)) & (SlotsPerLevel - 1));
+        Link(entry, level, (int)(dueTime >> (level * DigitBits)) & (BucketsPerLevel - 1));
     }
 
     /// <summary>Removes an entry from the timer wheel. Does nothing if the entry is not in the wheel.</summary>
-    public void Disarm(uint entry)
+    public void Unschedule(uint entry)
     {
-        uint previous = entries.PreviousInSlot(entry);
+        uint previous = entries.PreviousInBucket(entry);
         if (previous == 0) return;
 
-        uint next = entries.NextInSlot(entry);
-        if (next != 0) entries.PreviousInSlot(next) = previous;
-        if (previous > Slots) entries.NextInSlot(previous) = next;
+        uint next = entries.NextInBucket(entry);
+        if (next != 0) entries.PreviousInBucket(next) = previous;
+        if (previous > BucketCount) entries.NextInBucket(previous) = next;
         else SetFirst((int)previous - 1, next);
-        entries.PreviousInSlot(entry) = 0;
+        entries.PreviousInBucket(entry) = 0;
     }
 
     /// <summary>
     /// Updates the timer wheel's links to an entry after the entry was copied, with its links, to the block
     /// <paramref name="to"/>.
     /// </summary>
-    public void Move(uint to)
+    public void OnRelocated(uint to)
     {
-        uint previous = entries.PreviousInSlot(to);
+        uint previous = entries.PreviousInBucket(to);
         if (previous == 0) return;
 
-        uint next = entries.NextInSlot(to);
-        if (next != 0) entries.PreviousInSlot(next) = to;
-        if (previous > Slots) entries.NextInSlot(previous) = to;
-        else _slots[previous - 1] = to;
+        uint next = entries.NextInBucket(to);
+        if (next != 0) entries.PreviousInBucket(next) = to;
+        if (previous > BucketCount) entries.NextInBucket(previous) = to;
+        else _buckets[previous - 1] = to;
     }
 
     /// <summary>
@@ -103,7 +103,7 @@ internal sealed class TimerWheel(EntryMemory entries)
     public bool Advance(long now, out uint fired)
     {
         fired = 0;
-        (int level, ulong start) = FirstSlot();
+        (int level, ulong start) = FindEarliestBucket();
         if (level < 0 || start > (ulong)now)
         {
             // No non-empty bucket is due yet, so the wheel's time can advance without moving any entry.
@@ -112,29 +112,29 @@ internal sealed class TimerWheel(EntryMemory entries)
         }
 
         _time = Math.Max(_time, start);
-        uint entry = _slots[level * SlotsPerLevel + BitOperations.TrailingZeroCount(_used[level])];
-        Disarm(entry);
+        uint entry = _buckets[level * BucketsPerLevel + BitOperations.TrailingZeroCount(_occupied[level])];
+        Unschedule(entry);
         if (level == 0) fired = entry;
-        else Arm(entry);
+        else Schedule(entry);
         return true;
     }
 
     /// <summary>
-    /// Verifies the links and bitmap of every wheel bucket, and adds a message to <paramref name="faults"/> for each
+    /// Verifies the links and bitmap of every wheel bucket, and adds a message to <paramref name="errors"/> for each
     /// inconsistency. Intended for tests.
     /// </summary>
     /// <returns>All entries in the wheel.</returns>
-    public IReadOnlyCollection<uint> Check(ICollection<string> faults)
+    public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];
-        for (int slot = 0; slot < Slots; slot++)
+        for (int bucket = 0; bucket < BucketCount; bucket++)
         {
-            bool used = (_used[slot / SlotsPerLevel] & (1UL << slot)) != 0;
-            if (used != (_slots[slot] != 0)) faults.Add($"wheel bucket {slot} has a wrong occupancy bit");
-            uint previous = (uint)slot + 1;
-            for (uint entry = _slots[slot]; entry != 0 && seen.Add(entry); entry = entries.NextInSlot(entry))
+            bool used = (_occupied[bucket / BucketsPerLevel] & (1UL << bucket)) != 0;
+            if (used != (_buckets[bucket] != 0)) errors.Add($"wheel bucket {bucket} has a wrong occupancy bit");
+            uint previous = (uint)bucket + 1;
+            for (uint entry = _buckets[bucket]; entry != 0 && seen.Add(entry); entry = entries.NextInBucket(entry))
             {
-                if (entries.PreviousInSlot(entry) != previous) faults.Add($"wheel bucket {slot}: wrong link");
+                if (entries.PreviousInBucket(entry) != previous) errors.Add($"wheel bucket {bucket}: wrong link");
                 previous = entry;
             }
         }
@@ -146,38 +146,38 @@ internal sealed class TimerWheel(EntryMemory entries)
     /// Returns the level and start time of the earliest non-empty bucket, preferring the highest level in a tie. The
     /// level is −1 if the wheel is empty.
     /// </summary>
-    private (int Level, ulong Start) FirstSlot()
+    private (int Level, ulong Start) FindEarliestBucket()
     {
         (int Level, ulong Start) first = (-1, ulong.MaxValue);
         for (int level = Levels - 1; level >= 0; level--)
         {
-            if (_used[level] == 0) continue;
+            if (_occupied[level] == 0) continue;
 
             int shift = level * DigitBits;
             // A mask of the bits of this level's digit and all lower digits. At the top level, all bits are set.
-            ulong below = ((ulong)SlotsPerLevel << shift) - 1;
-            ulong start = (_time & ~below) | ((ulong)BitOperations.TrailingZeroCount(_used[level]) << shift);
+            ulong lowerDigitsMask = ((ulong)BucketsPerLevel << shift) - 1;
+            ulong start = (_time & ~lowerDigitsMask) | ((ulong)BitOperations.TrailingZeroCount(_occupied[level]) << shift);
             if (start < first.Start) first = (level, start);
         }
 
         return first;
     }
 
-    private void Link(uint entry, int level, int slot)
+    private void Link(uint entry, int level, int bucket)
     {
-        int place = level * SlotsPerLevel + slot;
-        uint next = _slots[place];
-        entries.NextInSlot(entry) = next;
-        entries.PreviousInSlot(entry) = (uint)place + 1;
-        if (next != 0) entries.PreviousInSlot(next) = entry;
-        SetFirst(place, entry);
+        int index = level * BucketsPerLevel + bucket;
+        uint next = _buckets[index];
+        entries.NextInBucket(entry) = next;
+        entries.PreviousInBucket(entry) = (uint)index + 1;
+        if (next != 0) entries.PreviousInBucket(next) = entry;
+        SetFirst(index, entry);
     }
 
-    private void SetFirst(int place, uint entry)
+    private void SetFirst(int index, uint entry)
     {
-        _slots[place] = entry;
-        ulong bit = 1UL << place;
-        if (entry == 0) _used[place / SlotsPerLevel] &= ~bit;
-        else _used[place / SlotsPerLevel] |= bit;
+        _buckets[index] = entry;
+        ulong bit = 1UL << index;
+        if (entry == 0) _occupied[index / BucketsPerLevel] &= ~bit;
+        else _occupied[index / BucketsPerLevel] |= bit;
     }
 }

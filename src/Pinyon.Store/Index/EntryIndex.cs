@@ -36,14 +36,14 @@ internal sealed unsafe class EntryIndex
     private const int BucketsShift = 32;
     private const int DepthShift = 40;
     // The first bytes of the directory, which are already counted in the shard's fixed overhead.
-    private const int FreeDirectoryBytes = 4096;
+    private const int PrechargedDirectoryBytes = 4096;
 
     private readonly int _shardBits;
     private readonly EntryMemory _entries;
-    private readonly SlotPages _pages;
+    private readonly SlabAllocator _allocator;
     private readonly ulong* _directory;
     private readonly int _maxDepth;
-    private readonly uint[] _emptied;
+    private readonly uint[] _compactionBuffer;
     private int _depth;
 
     /// <summary>Creates an empty index with one bucket group.</summary>
@@ -51,20 +51,20 @@ internal sealed unsafe class EntryIndex
     /// The number of top bits of a key's hash that select the shard, and that the index skips.
     /// </param>
     /// <param name="entries">The accessor for the shard's entries, used to compare and hash keys.</param>
-    /// <param name="pages">The allocator for bucket groups. The first group is allocated immediately.</param>
+    /// <param name="allocator">The allocator for bucket groups. The first group is allocated immediately.</param>
     /// <param name="directory">The address range for the directory. Its length limits the directory's growth.</param>
-    public EntryIndex(int shardBits, EntryMemory entries, SlotPages pages, Reservation directory)
+    public EntryIndex(int shardBits, EntryMemory entries, SlabAllocator allocator, VirtualMemoryRange directory)
     {
         _shardBits = shardBits;
         _entries = entries;
-        _pages = pages;
+        _allocator = allocator;
         _maxDepth = BitOperations.Log2((ulong)directory.Length / sizeof(ulong));
-        _emptied = new uint[pages.Classes.PageBytes / IndexGroup.BucketBytes];
+        _compactionBuffer = new uint[allocator.Classes.PageBytes / BucketGroup.BucketBytes];
         DirectoryMemory = directory;
         _directory = (ulong*)directory.Start;
-        uint group = pages.Allocate(pages.Classes.OfGroup(1));
-        new IndexGroup(entries.At(group), 1).Clear();
-        *_directory = Place(group, 1, 0);
+        uint group = allocator.Allocate(allocator.Classes.GetGroupClass(1));
+        new BucketGroup(entries.GetAddress(group), 1).Clear();
+        *_directory = EncodeDirectoryEntry(group, 1, 0);
     }
 
     public int Count { get; private set; }
@@ -73,9 +73,9 @@ internal sealed unsafe class EntryIndex
     /// The address range of the index directory. Holding this reference keeps the range mapped for the lifetime of this
     /// object.
     /// </summary>
-    public Reservation DirectoryMemory { get; }
+    public VirtualMemoryRange DirectoryMemory { get; }
 
-    private int PageBytes => _pages.Classes.PageBytes;
+    private int PageBytes => _allocator.Classes.PageBytes;
 
     /// <summary>
     /// Returns the entry for a key, or 0 if there is none. Safe to call without the shard's lock, but the caller must
@@ -85,9 +85,9 @@ internal sealed unsafe class EntryIndex
     public uint Find(scoped ReadOnlySpan<byte> key, ulong hash)
     {
         // Fast path: the key almost always belongs to the first entry with a matching tag in its home bucket.
-        ulong place = _directory[Number(hash)];
-        var group = new IndexGroup(_entries.At((uint)place), (byte)(place >> BucketsShift));
-        uint entry = group.First(hash);
+        ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
+        var group = new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift));
+        uint entry = group.FindFirstCandidate(hash);
         return entry != 0 && _entries.HasKey(entry, key) ? entry : group.Find(key, hash, _entries);
     }
 
@@ -95,13 +95,13 @@ internal sealed unsafe class EntryIndex
     /// Returns whether the index contains the reference <paramref name="entry"/> in the bucket group for
     /// <paramref name="hash"/>.
     /// </summary>
-    public bool Contains(uint entry, ulong hash) => GroupAt(hash).Contains(entry, hash);
+    public bool Contains(uint entry, ulong hash) => GetGroup(hash).Contains(entry, hash);
 
     /// <summary>
     /// Returns whether the index contains the reference <paramref name="entry"/> in the bucket group for
     /// <paramref name="hash"/>, and the entry is not a tombstone.
     /// </summary>
-    public bool ContainsAlive(uint entry, ulong hash) => Contains(entry, hash) && !_entries.IsTombstone(entry);
+    public bool ContainsLive(uint entry, ulong hash) => Contains(entry, hash) && !_entries.IsTombstone(entry);
 
     /// <summary>
     /// Prefetches an entry and its home bucket into the CPU cache, before <see cref="Contains"/> and the eviction
@@ -110,9 +110,9 @@ internal sealed unsafe class EntryIndex
     public void Prefetch(uint entry, ulong hash)
     {
         if (!Sse.IsSupported) return;
-        ulong place = _directory[Number(hash)];
-        new IndexGroup(_entries.At((uint)place), (byte)(place >> BucketsShift)).Prefetch(hash);
-        if (_entries.IsWithin(entry)) Sse.Prefetch0(_entries.At(entry));
+        ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
+        new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift)).Prefetch(hash);
+        if (_entries.IsInRange(entry)) Sse.Prefetch0(_entries.GetAddress(entry));
     }
 
     /// <summary>
@@ -122,58 +122,58 @@ internal sealed unsafe class EntryIndex
     public void Prefetch(scoped ReadOnlySpan<uint> entries)
     {
         if (!Sse.IsSupported) return;
-        foreach (uint entry in entries) Sse.Prefetch0(_entries.At(entry));
+        foreach (uint entry in entries) Sse.Prefetch0(_entries.GetAddress(entry));
     }
 
     /// <summary>
     /// Prefetches the entry's previous and next neighbors in the eviction policy's queue into the CPU cache.
     /// </summary>
-    public void PrefetchNeighbours(uint entry)
+    public void PrefetchNeighbors(uint entry)
     {
-        if (!Sse.IsSupported || !_entries.IsWithin(entry)) return;
-        byte* start = _entries.At(entry);
-        Sse.Prefetch0(_entries.At(*(uint*)(start + EntryLayout.Previous)));
-        Sse.Prefetch0(_entries.At(*(uint*)(start + EntryLayout.Next)));
+        if (!Sse.IsSupported || !_entries.IsInRange(entry)) return;
+        byte* start = _entries.GetAddress(entry);
+        Sse.Prefetch0(_entries.GetAddress(*(uint*)(start + EntryLayout.PreviousOffset)));
+        Sse.Prefetch0(_entries.GetAddress(*(uint*)(start + EntryLayout.NextOffset)));
     }
 
     /// <summary>
     /// Returns the maximum number of new pages that the index needs to add one entry with the given hash.
     /// </summary>
-    public int PagesNeeded(ulong hash)
+    public int GetPagesNeeded(ulong hash)
     {
-        IndexGroup group = GroupAt(hash);
+        BucketGroup group = GetGroup(hash);
         if (!group.IsFull) return 0;
-        if (group.Buckets < IndexGroup.MaxBuckets) return FreeGroups(group.Buckets + 1) > 0 ? 0 : 1;
+        if (group.BucketCount < BucketGroup.MaxBuckets) return CountFreeGroups(group.BucketCount + 1) > 0 ? 0 : 1;
 
         // A split creates two groups, and each may need a new page. Doubling the directory may need more pages.
-        int directory = OwnDepth(hash) == _depth ? PagesToDouble() : 0;
+        int directory = GetLocalDepth(hash) == _depth ? PagesToDouble() : 0;
         return directory + 2;
     }
 
     /// <summary>
     /// Adds an entry to the index, growing or splitting its bucket group if necessary. The caller must have freed the
-    /// number of pages that <see cref="PagesNeeded"/> returned.
+    /// number of pages that <see cref="GetPagesNeeded"/> returned.
     /// </summary>
     public void Add(uint entry, ulong hash)
     {
-        while (GroupAt(hash) is { IsFull: true } group)
+        while (GetGroup(hash) is { IsFull: true } group)
         {
-            if (group.Buckets < IndexGroup.MaxBuckets) Resize(hash, group.Buckets + 1);
-            else Cut(hash);
+            if (group.BucketCount < BucketGroup.MaxBuckets) Resize(hash, group.BucketCount + 1);
+            else Split(hash);
         }
 
-        GroupAt(hash).Add(entry, hash);
+        GetGroup(hash).Add(entry, hash);
         Count++;
     }
 
-    public void Replace(uint entry, uint other, ulong hash) => GroupAt(hash).Replace(entry, other, hash);
+    public void Replace(uint entry, uint replacement, ulong hash) => GetGroup(hash).Replace(entry, replacement, hash);
 
     public void Remove(uint entry, ulong hash)
     {
-        IndexGroup group = GroupAt(hash);
+        BucketGroup group = GetGroup(hash);
         group.Remove(entry, hash);
         Count--;
-        if (group.IsSlack && FreeGroups(group.Buckets - 1) > 0) Resize(hash, group.Buckets - 1);
+        if (group.ShouldShrink && CountFreeGroups(group.BucketCount - 1) > 0) Resize(hash, group.BucketCount - 1);
     }
 
     /// <summary>
@@ -182,11 +182,11 @@ internal sealed unsafe class EntryIndex
     /// <param name="position">
     /// A hash value. On return, the start of the next group's hash range, or 0 after the last range.
     /// </param>
-    /// <param name="target">A buffer for at least <see cref="IndexGroup.MaxEntries"/> references.</param>
+    /// <param name="target">A buffer for at least <see cref="BucketGroup.MaxEntries"/> references.</param>
     public int CopyGroup(ref ulong position, Span<uint> target)
     {
-        int count = GroupAt(position).CopyTo(target);
-        int bits = _shardBits + OwnDepth(position);
+        int count = GetGroup(position).CopyTo(target);
+        int bits = _shardBits + GetLocalDepth(position);
         position = bits == 0 ? 0 : ((position >> (64 - bits)) + 1) << (64 - bits);
         return count;
     }
@@ -195,29 +195,29 @@ internal sealed unsafe class EntryIndex
     /// If the index is empty, shrinks it to a single group of one bucket and frees the remaining memory.
     /// </summary>
     /// <returns>True if any memory was freed.</returns>
-    public bool TryShrinkToNothing()
+    public bool TryShrinkIfEmpty()
     {
         if (Count > 0 || _depth == 0) return false;
-        uint before = 0;
+        uint previous = 0;
         for (nuint i = 0; i < (nuint)1 << _depth; i++)
         {
             uint group = (uint)_directory[i];
-            if (group != before) _pages.Free(group);
-            before = group;
+            if (group != previous) _allocator.Free(group);
+            previous = group;
         }
 
-        _pages.GiveBack(DirectoryPages(_depth));
+        _allocator.UnreservePages(DirectoryPages(_depth));
         _depth = 0;
-        *_directory = Place(NewGroup(1), 1, 0);
+        *_directory = EncodeDirectoryEntry(AllocateGroup(1), 1, 0);
         return true;
     }
 
     /// <summary>
     /// Enumerates all entries in the index, one bucket group at a time. Intended for consistency checks.
     /// </summary>
-    public IEnumerable<uint> All()
+    public IEnumerable<uint> EnumerateEntries()
     {
-        uint[] group = new uint[IndexGroup.MaxEntries];
+        uint[] group = new uint[BucketGroup.MaxEntries];
         ulong position = 0;
         do
         {
@@ -229,40 +229,40 @@ internal sealed unsafe class EntryIndex
 
     /// <summary>
     /// Verifies the index's entry count, and that every entry can be found by its hash. Adds a message to
-    /// <paramref name="faults"/> for each inconsistency.
+    /// <paramref name="errors"/> for each inconsistency.
     /// </summary>
-    public void Check(ICollection<string> faults)
+    public void CheckConsistency(ICollection<string> errors)
     {
-        uint[] found = [.. All()];
-        if (found.Length != Count) faults.Add($"the index has {found.Length} entries, but its count is {Count}");
+        uint[] found = [.. EnumerateEntries()];
+        if (found.Length != Count) errors.Add($"the index has {found.Length} entries, but its count is {Count}");
         foreach (uint entry in found)
         {
-            if (!Contains(entry, _entries.HashOf(entry))) faults.Add($"entry {entry} cannot be found by its hash");
+            if (!Contains(entry, _entries.ComputeHash(entry))) errors.Add($"entry {entry} cannot be found by its hash");
         }
     }
 
-    private static ulong Place(uint group, int buckets, int depth) =>
+    private static ulong EncodeDirectoryEntry(uint group, int buckets, int depth) =>
         group | ((ulong)buckets << BucketsShift) | ((ulong)depth << DepthShift);
 
     // Returns the directory index for a hash: the _depth bits that follow the shard bits. The shift is done in two
     // steps because C# treats a shift by 64 as a shift by 0.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private nuint Number(ulong hash) => (nuint)((hash << _shardBits) >> 1 >> (63 - _depth));
+    private nuint GetDirectoryIndex(ulong hash) => (nuint)((hash << _shardBits) >> 1 >> (63 - _depth));
 
-    private IndexGroup GroupAt(ulong hash)
+    private BucketGroup GetGroup(ulong hash)
     {
-        ulong place = _directory[Number(hash)];
-        return new(_entries.At((uint)place), (byte)(place >> BucketsShift));
+        ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
+        return new(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift));
     }
 
-    private int OwnDepth(ulong hash) => (byte)(_directory[Number(hash)] >> DepthShift);
+    private int GetLocalDepth(ulong hash) => (byte)(_directory[GetDirectoryIndex(hash)] >> DepthShift);
 
-    private int FreeGroups(int buckets) => _pages.FreeSlots(_pages.Classes.OfGroup(buckets));
+    private int CountFreeGroups(int buckets) => _allocator.GetFreeBlockCount(_allocator.Classes.GetGroupClass(buckets));
 
     private int PagesToDouble() => DirectoryPages(_depth + 1) - DirectoryPages(_depth);
 
     private int DirectoryPages(int depth) =>
-        (int)((Math.Max(0, ((long)sizeof(ulong) << depth) - FreeDirectoryBytes) + PageBytes - 1) / PageBytes);
+        (int)((Math.Max(0, ((long)sizeof(ulong) << depth) - PrechargedDirectoryBytes) + PageBytes - 1) / PageBytes);
 
     /// <summary>
     /// Replaces the bucket group that covers <paramref name="hash"/> with a new group of <paramref name="buckets"/>
@@ -270,60 +270,60 @@ internal sealed unsafe class EntryIndex
     /// </summary>
     private void Resize(ulong hash, int buckets)
     {
-        Span<uint> references = stackalloc uint[IndexGroup.MaxEntries];
-        Span<ulong> hashes = stackalloc ulong[IndexGroup.MaxEntries];
-        int count = CopyHashed(hash, references, hashes);
-        uint old = (uint)_directory[Number(hash)];
-        uint group = NewGroup(buckets);
-        var target = new IndexGroup(_entries.At(group), buckets);
+        Span<uint> references = stackalloc uint[BucketGroup.MaxEntries];
+        Span<ulong> hashes = stackalloc ulong[BucketGroup.MaxEntries];
+        int count = CopyGroupWithHashes(hash, references, hashes);
+        uint old = (uint)_directory[GetDirectoryIndex(hash)];
+        uint group = AllocateGroup(buckets);
+        var target = new BucketGroup(_entries.GetAddress(group), buckets);
         for (int i = 0; i < count; i++) target.Add(references[i], hashes[i]);
-        byte oldBuckets = (byte)(_directory[Number(hash)] >> BucketsShift);
-        Publish(hash, Place(group, buckets, OwnDepth(hash)));
+        byte oldBuckets = (byte)(_directory[GetDirectoryIndex(hash)] >> BucketsShift);
+        Publish(hash, EncodeDirectoryEntry(group, buckets, GetLocalDepth(hash)));
         Free(old, oldBuckets);
     }
 
     /// <summary>
     /// Splits the hash range that contains <paramref name="hash"/> into two halves, each with its own bucket group.
     /// </summary>
-    private void Cut(ulong hash)
+    private void Split(ulong hash)
     {
-        if (OwnDepth(hash) == _depth) Double();
-        Span<uint> references = stackalloc uint[IndexGroup.MaxEntries];
-        Span<ulong> hashes = stackalloc ulong[IndexGroup.MaxEntries];
-        int count = CopyHashed(hash, references, hashes);
-        uint old = (uint)_directory[Number(hash)];
-        int depth = OwnDepth(hash) + 1;
-        ulong upper = 1UL << (64 - _shardBits - depth);
-        int above = 0;
-        foreach (ulong found in hashes[..count]) above += (found & upper) != 0 ? 1 : 0;
+        if (GetLocalDepth(hash) == _depth) DoubleDirectory();
+        Span<uint> references = stackalloc uint[BucketGroup.MaxEntries];
+        Span<ulong> hashes = stackalloc ulong[BucketGroup.MaxEntries];
+        int count = CopyGroupWithHashes(hash, references, hashes);
+        uint old = (uint)_directory[GetDirectoryIndex(hash)];
+        int depth = GetLocalDepth(hash) + 1;
+        ulong splitBit = 1UL << (64 - _shardBits - depth);
+        int upperCount = 0;
+        foreach (ulong found in hashes[..count]) upperCount += (found & splitBit) != 0 ? 1 : 0;
 
-        CutOff(hash & ~upper, depth, count - above, upper, references, hashes);
-        CutOff(hash | upper, depth, above, upper, references, hashes);
-        Free(old, IndexGroup.MaxBuckets);
+        CreateHalfGroup(hash & ~splitBit, depth, count - upperCount, splitBit, references, hashes);
+        CreateHalfGroup(hash | splitBit, depth, upperCount, splitBit, references, hashes);
+        Free(old, BucketGroup.MaxBuckets);
     }
 
     /// <summary>
     /// Creates the bucket group for one half of a split hash range, fills it with that half's entries, and stores it in
     /// the directory.
     /// </summary>
-    private void CutOff(
-        ulong half, int depth, int entries, ulong upper, Span<uint> references, Span<ulong> hashes)
+    private void CreateHalfGroup(
+        ulong half, int depth, int entries, ulong splitBit, Span<uint> references, Span<ulong> hashes)
     {
-        int buckets = IndexGroup.BucketsFor(entries);
-        uint group = NewGroup(buckets);
-        var target = new IndexGroup(_entries.At(group), buckets);
+        int buckets = BucketGroup.GetBucketCount(entries);
+        uint group = AllocateGroup(buckets);
+        var target = new BucketGroup(_entries.GetAddress(group), buckets);
         for (int i = 0; target.Count < entries; i++)
         {
-            if ((hashes[i] & upper) == (half & upper)) target.Add(references[i], hashes[i]);
+            if ((hashes[i] & splitBit) == (half & splitBit)) target.Add(references[i], hashes[i]);
         }
 
-        Publish(half, Place(group, buckets, depth));
+        Publish(half, EncodeDirectoryEntry(group, buckets, depth));
     }
 
-    private uint NewGroup(int buckets)
+    private uint AllocateGroup(int buckets)
     {
-        uint group = _pages.Allocate(_pages.Classes.OfGroup(buckets));
-        new IndexGroup(_entries.At(group), buckets).Clear();
+        uint group = _allocator.Allocate(_allocator.Classes.GetGroupClass(buckets));
+        new BucketGroup(_entries.GetAddress(group), buckets).Clear();
         return group;
     }
 
@@ -332,63 +332,63 @@ internal sealed unsafe class EntryIndex
     // instead of only when pages run out, returns those pages early.
     private void Free(uint group, int buckets)
     {
-        _pages.Free(group);
-        int sizeClass = _pages.Classes.OfGroup(buckets);
-        int perPage = _pages.Classes.SlotsPerPage(sizeClass);
-        if (_pages.FreeSlots(sizeClass) < perPage + perPage / 4) return;
+        _allocator.Free(group);
+        int sizeClass = _allocator.Classes.GetGroupClass(buckets);
+        int perPage = _allocator.Classes.GetBlocksPerPage(sizeClass);
+        if (_allocator.GetFreeBlockCount(sizeClass) < perPage + perPage / 4) return;
 
-        int count = _pages.BeginEmptying(sizeClass, _emptied);
-        foreach (uint moved in _emptied.AsSpan(0, count)) Move(moved, buckets);
-        _pages.EndEmptying();
+        int count = _allocator.BeginCompaction(sizeClass, _compactionBuffer);
+        foreach (uint moved in _compactionBuffer.AsSpan(0, count)) Move(moved, buckets);
+        _allocator.EndCompaction();
     }
 
     private void Move(uint from, int buckets)
     {
-        uint to = _pages.Allocate(_pages.Classes.OfGroup(buckets));
-        int bytes = buckets * IndexGroup.BucketBytes;
-        Buffer.MemoryCopy(_entries.At(from), _entries.At(to), bytes, bytes);
-        ulong hash = HashWithin(from, buckets);
-        Publish(hash, Place(to, buckets, OwnDepth(hash)));
-        _pages.Free(from);
+        uint to = _allocator.Allocate(_allocator.Classes.GetGroupClass(buckets));
+        int bytes = buckets * BucketGroup.BucketBytes;
+        Buffer.MemoryCopy(_entries.GetAddress(from), _entries.GetAddress(to), bytes, bytes);
+        ulong hash = FindHashInGroup(from, buckets);
+        Publish(hash, EncodeDirectoryEntry(to, buckets, GetLocalDepth(hash)));
+        _allocator.Free(from);
     }
 
     /// <summary>
     /// Returns a hash that lies in a bucket group's range: the hash of one of its entries or, for an empty group, a
     /// hash derived from its position in the directory.
     /// </summary>
-    private ulong HashWithin(uint group, int buckets)
+    private ulong FindHashInGroup(uint group, int buckets)
     {
-        Span<uint> references = stackalloc uint[IndexGroup.MaxEntries];
-        if (new IndexGroup(_entries.At(group), buckets).CopyTo(references) > 0) return _entries.HashOf(references[0]);
-        ulong number = 0;
-        while ((uint)_directory[number] != group) number++;
-        return number << 1 << (63 - _depth) >> _shardBits;
+        Span<uint> references = stackalloc uint[BucketGroup.MaxEntries];
+        if (new BucketGroup(_entries.GetAddress(group), buckets).CopyTo(references) > 0) return _entries.ComputeHash(references[0]);
+        ulong index = 0;
+        while ((uint)_directory[index] != group) index++;
+        return index << 1 << (63 - _depth) >> _shardBits;
     }
 
     /// <summary>
-    /// Writes the encoded group <paramref name="place"/> to every directory entry of the hash range that contains
+    /// Writes the encoded group <paramref name="directoryEntry"/> to every directory entry of the hash range that contains
     /// <paramref name="hash"/>.
     /// </summary>
-    private void Publish(ulong hash, ulong place)
+    private void Publish(ulong hash, ulong directoryEntry)
     {
-        int wider = _depth - (byte)(place >> DepthShift);
-        nuint first = Number(hash) >> wider << wider;
-        for (nuint i = 0; i < (nuint)1 << wider; i++) Volatile.Write(ref _directory[first + i], place);
+        int extraBits = _depth - (byte)(directoryEntry >> DepthShift);
+        nuint first = GetDirectoryIndex(hash) >> extraBits << extraBits;
+        for (nuint i = 0; i < (nuint)1 << extraBits; i++) Volatile.Write(ref _directory[first + i], directoryEntry);
     }
 
     /// <summary>
     /// Doubles the index directory in place. Copies from the end, so that no directory entry is overwritten before it
     /// is read.
     /// </summary>
-    private void Double()
+    private void DoubleDirectory()
     {
-        bool taken = _depth < _maxDepth && _pages.TryWithhold(PagesToDouble());
-        if (!taken) throw new InvalidOperationException("There are not enough free pages to double the index.");
+        bool isReserved = _depth < _maxDepth && _allocator.TryReservePages(PagesToDouble());
+        if (!isReserved) throw new InvalidOperationException("There are not enough free pages to double the index.");
         for (nint i = ((nint)1 << _depth) - 1; i >= 0; i--)
         {
-            ulong place = _directory[i];
-            _directory[2 * i + 1] = place;
-            _directory[2 * i] = place;
+            ulong directoryEntry = _directory[i];
+            _directory[2 * i + 1] = directoryEntry;
+            _directory[2 * i] = directoryEntry;
         }
 
         _depth++;
@@ -398,16 +398,16 @@ internal sealed unsafe class EntryIndex
     /// Copies the entry references of the bucket group that covers <paramref name="hash"/>, recomputes their key
     /// hashes, and returns their count.
     /// </summary>
-    private int CopyHashed(ulong hash, Span<uint> references, Span<ulong> hashes)
+    private int CopyGroupWithHashes(ulong hash, Span<uint> references, Span<ulong> hashes)
     {
-        int count = GroupAt(hash).CopyTo(references);
+        int count = GetGroup(hash).CopyTo(references);
         if (Sse.IsSupported)
         {
             // Prefetch all entries before hashing the first one, so that the cache misses overlap.
-            foreach (uint entry in references[..count]) Sse.Prefetch0(_entries.At(entry));
+            foreach (uint entry in references[..count]) Sse.Prefetch0(_entries.GetAddress(entry));
         }
 
-        for (int i = 0; i < count; i++) hashes[i] = _entries.HashOf(references[i]);
+        for (int i = 0; i < count; i++) hashes[i] = _entries.ComputeHash(references[i]);
         return count;
     }
 }

@@ -7,6 +7,6 @@ namespace Pinyon.Store.Observation;
 /// <param name="Entry">
 /// The reference of the key's entry at the last recorded read. The entry may have moved or been removed since.
 /// </param>
-/// <param name="Rate">The recent read rate, in reads per second.</param>
+/// <param name="ReadsPerSecond">The recent read rate, in reads per second.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct HotEntry(ulong Hash, uint Entry, double Rate);
+internal readonly record struct HotEntry(ulong Hash, uint Entry, double ReadsPerSecond);

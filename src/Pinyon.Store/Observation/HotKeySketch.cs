@@ -28,13 +28,13 @@ internal sealed class HotKeySketch
     /// The half-life of the read counters, in milliseconds. A longer half-life gives steadier rates but detects changes
     /// later.
     /// </summary>
-    private const double HalfLife = 10_000;
+    private const double HalfLifeMilliseconds = 10_000;
 
     private readonly ulong[] _hashes = new ulong[Capacity];
     private readonly uint[] _entries = new uint[Capacity];
     private readonly double[] _counts = new double[Capacity];
     private readonly double[] _inherited = new double[Capacity];
-    private long _fadedAt;
+    private long _lastDecayTime;
 
     /// <summary>
     /// Records reads of a key. If the key is not tracked, it replaces the key with the smallest count.
@@ -44,32 +44,32 @@ internal sealed class HotKeySketch
     /// <param name="reads">
     /// The number of reads to add. Greater than 1 if the caller reports only a sample of the reads.
     /// </param>
-    public void Touch(ulong hash, uint entry, int reads = 1)
+    public void RecordReads(ulong hash, uint entry, int reads = 1)
     {
-        int place = _hashes.AsSpan().IndexOf(hash);
-        if (place < 0)
+        int index = _hashes.AsSpan().IndexOf(hash);
+        if (index < 0)
         {
-            place = Smallest();
-            _hashes[place] = hash;
-            _inherited[place] = _counts[place];
+            index = FindSmallest();
+            _hashes[index] = hash;
+            _inherited[index] = _counts[index];
         }
 
-        _entries[place] = entry;
-        _counts[place] += reads;
+        _entries[index] = entry;
+        _counts[index] += reads;
     }
 
     /// <summary>
     /// Applies exponential decay to all read counters for the time since the last call. Call about once per second.
     /// </summary>
-    public void Fade(long now)
+    public void Decay(long now)
     {
-        if (now <= _fadedAt)
+        if (now <= _lastDecayTime)
         {
             return;
         }
 
-        double factor = double.Exp2(-(now - _fadedAt) / HalfLife);
-        _fadedAt = now;
+        double factor = double.Exp2(-(now - _lastDecayTime) / HalfLifeMilliseconds);
+        _lastDecayTime = now;
         for (int i = 0; i < Capacity; i++)
         {
             _counts[i] *= factor;
@@ -82,18 +82,18 @@ internal sealed class HotKeySketch
     /// of their count from a displaced key.
     /// </summary>
     /// <param name="count">The maximum number of keys to return.</param>
-    public IReadOnlyList<HotEntry> Top(int count) =>
+    public IReadOnlyList<HotEntry> GetTop(int count) =>
     [
         .. Enumerable.Range(0, Capacity)
-            .Where(place => _counts[place] > 2 * _inherited[place])
-            .OrderByDescending(place => _counts[place])
+            .Where(index => _counts[index] > 2 * _inherited[index])
+            .OrderByDescending(index => _counts[index])
             .Take(count)
-            .Select(place => new HotEntry(_hashes[place], _entries[place], RateOf(_counts[place]))),
+            .Select(index => new HotEntry(_hashes[index], _entries[index], ToRate(_counts[index]))),
     ];
 
-    private static double RateOf(double count) => count * Math.Log(2) / (HalfLife / 1000);
+    private static double ToRate(double count) => count * Math.Log(2) / (HalfLifeMilliseconds / 1000);
 
-    private int Smallest()
+    private int FindSmallest()
     {
         int smallest = 0;
         for (int i = 1; i < Capacity; i++)

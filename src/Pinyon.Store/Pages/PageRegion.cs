@@ -10,7 +10,7 @@ internal sealed class PageRegion
     // and suits the operating system's huge pages, which avoid TLB misses. Huge pages then waste half a huge page per
     // region on average, instead of per shard. The region has only as many pages as the shards' limits add up to, so
     // the process cannot use more than that.
-    private const long LargePagesFrom = 16 << 20;
+    private const long MinBytesForHugePages = 16 << 20;
 
     /// <summary>
     /// The shift that converts a 32-bit reference to a byte offset. References count in units of four bytes, so they
@@ -26,8 +26,8 @@ internal sealed class PageRegion
 
     private readonly Lock _lock = new();
     // The next page that was never used. Page 0 is never handed out, so that the reference 0 can mean "none".
-    private int _fresh = 1;
-    private int _cold;
+    private int _nextUnusedPage = 1;
+    private int _firstFreePage;
 
     /// <summary>Reserves the address space for a region.</summary>
     /// <param name="pages">The total number of pages that the region's shards may use.</param>
@@ -35,14 +35,14 @@ internal sealed class PageRegion
     public PageRegion(int pages, int pageBytes)
     {
         PageBytes = pageBytes;
-        Memory = new Reservation((pages + 1L) * pageBytes + GuardBytes);
-        if ((long)pages * pageBytes >= LargePagesFrom) Memory.PreferLargePages();
+        Memory = new VirtualMemoryRange((pages + 1L) * pageBytes + GuardBytes);
+        if ((long)pages * pageBytes >= MinBytesForHugePages) Memory.PreferHugePages();
         States = new PageState[pages + 1];
     }
 
     public int PageBytes { get; }
 
-    public Reservation Memory { get; }
+    public VirtualMemoryRange Memory { get; }
 
     /// <summary>
     /// The bookkeeping of each page, indexed by page number. While a shard rents a page, only that shard modifies the
@@ -54,27 +54,27 @@ internal sealed class PageRegion
     /// Returns the number of an unused page and marks it as rented. A page is always available, provided that no shard
     /// exceeds its page limit.
     /// </summary>
-    public int Take()
+    public int Rent()
     {
         lock (_lock)
         {
-            if (_cold == 0) return _fresh++;
-            int number = _cold;
-            _cold = States[number].Next;
-            return number;
+            if (_firstFreePage == 0) return _nextUnusedPage++;
+            int pageNumber = _firstFreePage;
+            _firstFreePage = States[pageNumber].Next;
+            return pageNumber;
         }
     }
 
     /// <summary>
     /// Returns a page to the region's free list, and releases its physical memory to the operating system.
     /// </summary>
-    public void Return(int number)
+    public void Return(int pageNumber)
     {
-        Memory.Release((long)number * PageBytes, PageBytes);
+        Memory.Decommit((long)pageNumber * PageBytes, PageBytes);
         lock (_lock)
         {
-            States[number].Next = _cold;
-            _cold = number;
+            States[pageNumber].Next = _firstFreePage;
+            _firstFreePage = pageNumber;
         }
     }
 }

@@ -13,9 +13,9 @@ internal sealed class SizeClasses
     // The entry classes are followed by two classes for the segments of large values (a quarter page and a full page),
     // and by one class for each size of an index bucket group. Every class in use leaves one page partly empty, so a
     // shard with few pages uses coarser steps: 16 bytes, and then 8 sizes per doubling.
-    private const int Smallest = 24;
-    private const int FineLimit = 256;
-    private const int ManyPages = 1024;
+    private const int MinBlockBytes = 24;
+    private const int MaxFineBlockBytes = 256;
+    private const int MinPagesForFineSteps = 1024;
 
     /// <summary>
     /// The maximum number of buckets in one bucket group of the index. Each bucket is one CPU cache line.
@@ -23,7 +23,7 @@ internal sealed class SizeClasses
     public const int MaxGroupBuckets = 8;
     public const int BucketBytes = 64;
 
-    private readonly int[] _slotBytes;
+    private readonly int[] _blockBytes;
     private readonly int _stepShift;
     private readonly int _stepsPerDoublingBits;
     private readonly int _firstCoarse;
@@ -36,27 +36,27 @@ internal sealed class SizeClasses
     public SizeClasses(int pageBytes, long pages)
     {
         PageBytes = pageBytes;
-        LargestSlot = pageBytes / 4;
-        bool fine = pages >= ManyPages;
+        MaxBlockBytes = pageBytes / 4;
+        bool fine = pages >= MinPagesForFineSteps;
         _stepShift = fine ? 2 : 4;
         _stepsPerDoublingBits = fine ? 4 : 3;
 
         List<int> sizes = [];
         int step = 1 << _stepShift;
-        for (int size = RoundUp(Smallest, step); size <= FineLimit; size += step) sizes.Add(size);
+        for (int size = RoundUp(MinBlockBytes, step); size <= MaxFineBlockBytes; size += step) sizes.Add(size);
         _firstCoarse = sizes.Count;
-        for (int octave = FineLimit; octave < LargestSlot; octave *= 2)
+        for (int octave = MaxFineBlockBytes; octave < MaxBlockBytes; octave *= 2)
         {
             int coarse = octave >> _stepsPerDoublingBits;
             for (int size = octave + coarse; size <= 2 * octave; size += coarse) sizes.Add(size);
         }
 
-        QuarterPiece = sizes.Count;
-        FullPiece = sizes.Count + 1;
-        sizes.Add(LargestSlot);
+        QuarterSegmentClass = sizes.Count;
+        FullSegmentClass = sizes.Count + 1;
+        sizes.Add(MaxBlockBytes);
         sizes.Add(pageBytes);
         for (int buckets = 1; buckets <= MaxGroupBuckets; buckets++) sizes.Add(buckets * BucketBytes);
-        _slotBytes = [.. sizes];
+        _blockBytes = [.. sizes];
     }
 
     public int PageBytes { get; }
@@ -65,38 +65,38 @@ internal sealed class SizeClasses
     /// The size of the largest main block of an entry, in bytes. A larger entry stores the rest of its payload in
     /// segments.
     /// </summary>
-    public int LargestSlot { get; }
+    public int MaxBlockBytes { get; }
 
     /// <summary>
-    /// The total number of size classes. The classes below <see cref="QuarterPiece"/> hold the main blocks of entries.
+    /// The total number of size classes. The classes below <see cref="QuarterSegmentClass"/> hold the main blocks of entries.
     /// </summary>
-    public int Count => _slotBytes.Length;
+    public int Count => _blockBytes.Length;
 
-    public int QuarterPiece { get; }
+    public int QuarterSegmentClass { get; }
 
-    public int FullPiece { get; }
+    public int FullSegmentClass { get; }
 
-    public int SlotBytes(int sizeClass) => _slotBytes[sizeClass];
+    public int GetBlockBytes(int sizeClass) => _blockBytes[sizeClass];
 
-    public int SlotsPerPage(int sizeClass) => PageBytes / _slotBytes[sizeClass];
+    public int GetBlocksPerPage(int sizeClass) => PageBytes / _blockBytes[sizeClass];
 
     /// <summary>Returns the size class for an index bucket group with the given number of buckets.</summary>
-    public int OfGroup(int buckets) => FullPiece + buckets;
+    public int GetGroupClass(int buckets) => FullSegmentClass + buckets;
 
     /// <summary>Returns the smallest size class whose blocks can hold an entry of the given size.</summary>
-    /// <param name="bytes">The size of the entry in bytes, at most <see cref="LargestSlot"/>.</param>
-    public int OfEntry(int bytes)
+    /// <param name="bytes">The size of the entry in bytes, at most <see cref="MaxBlockBytes"/>.</param>
+    public int GetEntryClass(int bytes)
     {
-        if (bytes <= FineLimit)
+        if (bytes <= MaxFineBlockBytes)
         {
-            int first = _slotBytes[0] >> _stepShift;
+            int first = _blockBytes[0] >> _stepShift;
             return Math.Max(0, ((bytes + (1 << _stepShift) - 1) >> _stepShift) - first);
         }
 
         int octave = BitOperations.Log2((uint)(bytes - 1));
         int stepShift = octave - _stepsPerDoublingBits;
         int step = (bytes - 1 - (1 << octave)) >> stepShift;
-        int doublings = octave - BitOperations.Log2(FineLimit);
+        int doublings = octave - BitOperations.Log2(MaxFineBlockBytes);
         return _firstCoarse + (doublings << _stepsPerDoublingBits) + step;
     }
 

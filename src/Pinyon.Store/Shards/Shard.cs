@@ -20,51 +20,51 @@ internal sealed class Shard : IDisposable
     //
     //   readers (lock-free)                                writers (one at a time)
     //       │    ▲                                             │
-    //       │    └─ validate ─ ShardSequence ◄── increment ────┤
+    //       │    └─ validate ─ SequenceLock ◄── increment ────┤
     //       ▼                                                  ▼
     //   EntryIndex ──────► entries in pages ◄───────────── ShardWriter: free space, write, publish
-    //   directory, groups  (EntryMemory, SlotPages)        EntryRegister: keeps all structures consistent
+    //   directory, groups  (EntryMemory, SlabAllocator)        EntryRegistry: keeps all structures consistent
     //       │                                               ├─ TimerWheel        finds expired entries
-    //       └── recorded reads ──► HitRing ── in batches ─► └─ IEvictionPolicy   selects victims
+    //       └── recorded reads ──► ReadBuffer ── in batches ─► └─ IEvictionPolicy   selects victims
     private readonly Lock _lock = new();
-    private readonly HitRing _hits = new();
+    private readonly ReadBuffer _readBuffer = new();
     private readonly EntryIndex _index;
     private readonly EntryMemory _memory;
-    private readonly EntryRegister _register;
+    private readonly EntryRegistry _registry;
     private readonly ShardWriter _writer;
-    private readonly PlaceRules _places;
+    private readonly WritePreconditionChecker _preconditions;
     private readonly ShardLimits _limits;
 
     /// <summary>Creates an empty shard.</summary>
     /// <param name="limits">The shard's memory budget and other limits.</param>
     /// <param name="region">The region from which the shard rents pages.</param>
-    /// <param name="number">The shard's index among the shards that share <paramref name="region"/>.</param>
+    /// <param name="indexInRegion">The shard's index among the shards that share <paramref name="region"/>.</param>
     /// <param name="shared">The state that all shards of the store share.</param>
-    public Shard(in ShardLimits limits, PageRegion region, short number, SharedParts shared)
+    public Shard(in ShardLimits limits, PageRegion region, short indexInRegion, SharedShardState shared)
     {
         _limits = limits;
-        var sequence = new ShardSequence();
-        _register = new EntryRegister(in limits, new PageSource(region, number), sequence, shared);
-        _writer = new ShardWriter(_register, sequence, new ShardRoom(_register, sequence, _hits));
-        _places = new PlaceRules(_register);
-        _index = _register.Index;
-        _memory = _register.Memory;
-        Reader = new ShardReader(_lock, sequence, _hits, _register);
-        Large = new LargeValues(_lock, _hits, _register, _writer, limits.MaxValueBytes);
+        var sequence = new SequenceLock();
+        _registry = new EntryRegistry(in limits, new PageSource(region, indexInRegion), sequence, shared);
+        _writer = new ShardWriter(_registry, sequence, new SpaceReclaimer(_registry, sequence, _readBuffer));
+        _preconditions = new WritePreconditionChecker(_registry);
+        _index = _registry.Index;
+        _memory = _registry.Memory;
+        Reader = new ShardReader(_lock, sequence, _readBuffer, _registry);
+        LargeValues = new LargeValueAccessor(_lock, _readBuffer, _registry, _writer, limits.MaxValueBytes);
     }
 
     /// <summary>The component that reads from this shard without taking its lock.</summary>
     public ShardReader Reader { get; }
 
     /// <summary>The component that writes large values incrementally and pins values for zero-copy reads.</summary>
-    public LargeValues Large { get; }
+    public LargeValueAccessor LargeValues { get; }
 
     /// <summary>Whether any uncommitted entry or pinned value still uses the shard's memory.</summary>
-    public bool IsHeld
+    public bool HasHeldEntries
     {
         get
         {
-            lock (_lock) return !_register.Held.IsEmpty;
+            lock (_lock) return !_registry.Held.IsEmpty;
         }
     }
 
@@ -78,21 +78,21 @@ internal sealed class Shard : IDisposable
         bool canHold = CanHold(key.Bytes.Length, value.Length);
         lock (_lock)
         {
-            uint place = _register.Find(key, now);
-            uint entry = _places.AliveOf(place);
+            uint existing = _registry.Find(key, now);
+            uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)
             {
-                _register.Counters.Refused++;
-                return new(WriteStatus.TooLarge, _places.VersionOf(entry) ?? 0);
+                _registry.Counters.Refused++;
+                return new(WriteStatus.TooLarge, _preconditions.GetVersion(entry) ?? 0);
             }
 
-            bool winsTie = _places.IsTie(in options, entry) && IsGreater(value, entry);
-            if (_places.Refusal(in options, key, place, winsTie) is { } refusal) return refusal;
-            long endsAt = Expiry.Of(options.ExpiresAt, options.Idle, now);
-            if (endsAt <= now) return _writer.Forget(entry, key, in options);
+            bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(value, entry);
+            if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
+            if (expirationTime <= now) return _writer.ApplyExpiredWrite(entry, key, in options);
 
-            StoreOutcome outcome = _writer.Store(place, key, value, in options, endsAt, now);
-            return _writer.Count(outcome, key, in options);
+            StoreOutcome outcome = _writer.Store(existing, key, value, in options, expirationTime, now);
+            return _writer.RecordOutcome(outcome, key, in options);
         }
     }
 
@@ -100,53 +100,53 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock)
         {
-            uint entry = _register.Find(key, now);
-            if (_places.AliveOf(entry) == 0) return RemoveAbsentLocked(entry, key, in options, now);
+            uint entry = _registry.Find(key, now);
+            if (_preconditions.ExcludeTombstone(entry) == 0) return RemoveAbsentLocked(entry, key, in options, now);
             ulong version = _memory.Version(entry);
-            if (!ConditionRule.Allows(in options, version) && !ConditionRule.IsTie(in options, version))
+            if (!ConditionEvaluator.IsMet(in options, version) && !ConditionEvaluator.IsTie(in options, version))
             {
                 return new(WriteStatus.ConditionFailed, version);
             }
 
-            _register.Drop(entry, key.Hash, RemovalReason.Removed);
-            if (LeavesTombstone(in options, now)) _writer.Bury(0, key, in options, now);
+            _registry.Remove(entry, key.Hash, RemovalReason.Removed);
+            if (LeavesTombstone(in options, now)) _writer.WriteTombstone(0, key, in options, now);
             return new(WriteStatus.Removed, 0);
         }
     }
 
-    public WriteResult Expire(scoped EntryKey key, scoped in WriteOptions options, long now)
+    public WriteResult SetExpiration(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
         lock (_lock)
         {
-            uint entry = _register.FindAlive(key, now);
+            uint entry = _registry.FindLive(key, now);
             if (entry == 0) return new(WriteStatus.NotFound, 0);
-            if (_places.Refusal(in options, key, entry, winsTie: false) is { } refusal) return refusal;
+            if (_preconditions.GetRejection(in options, key, entry, winsTie: false) is { } rejection) return rejection;
 
-            long endsAt = Expiry.Of(options.ExpiresAt, options.Idle, now);
-            if (endsAt <= now) _register.Drop(entry, key.Hash, RemovalReason.Expired);
-            bool isStored = endsAt <= now || RenewLocked(entry, key, in options, endsAt, now);
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
+            if (expirationTime <= now) _registry.Remove(entry, key.Hash, RemovalReason.Expired);
+            bool isStored = expirationTime <= now || TrySetExpirationLocked(entry, key, in options, expirationTime, now);
             return isStored ? new(WriteStatus.Stored, options.Version) : new(WriteStatus.NotFound, 0);
         }
     }
 
     /// <summary>
     /// Copies the unexpired entries that match <paramref name="filter"/> from the bucket group at the scan cursor
-    /// <paramref name="position"/> into <paramref name="pass"/>, and advances the cursor to the next group.
+    /// <paramref name="position"/> into <paramref name="buffer"/>, and advances the cursor to the next group.
     /// </summary>
     /// <returns>The number of entries examined, including expired entries.</returns>
-    public int Scan<TFilter>(ref ulong position, long now, ref TFilter filter, ScanPass pass)
+    public int Scan<TFilter>(ref ulong position, long now, ref TFilter filter, ScanBuffer buffer)
         where TFilter : IEntryFilter, allows ref struct
     {
-        Span<uint> group = stackalloc uint[IndexGroup.MaxEntries];
-        pass.Begin(this);
+        Span<uint> group = stackalloc uint[BucketGroup.MaxEntries];
+        buffer.Begin(this);
         lock (_lock)
         {
-            _register.ThrowIfClosed();
+            _registry.ThrowIfClosed();
             int count = _index.CopyGroup(ref position, group);
             _index.Prefetch(group[..count]);
             foreach (uint entry in group[..count])
             {
-                if (_memory.EndOf(entry) > now) pass.Offer(_memory, entry, ref filter);
+                if (_memory.GetExpirationOrNever(entry) > now) buffer.AddIfMatches(_memory, entry, ref filter);
             }
 
             return count;
@@ -160,10 +160,10 @@ internal sealed class Shard : IDisposable
         info = default;
         lock (_lock)
         {
-            uint entry = _register.FindAlive(key, now);
+            uint entry = _registry.FindLive(key, now);
             if (entry == 0) return false;
-            EntryShape shape = _memory.Shape(entry);
-            info = _memory.Info(entry, shape);
+            EntryShape shape = _memory.ReadShape(entry);
+            info = _memory.ReadInfo(entry, shape);
             return shape.ValueLength <= target.Length
                 && _memory.TryCopyValue(entry, in shape, target[..shape.ValueLength]);
         }
@@ -171,79 +171,79 @@ internal sealed class Shard : IDisposable
 
     /// <summary>Takes the shard's lock and removes entries that have expired by <paramref name="now"/>.</summary>
     /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
-    public int Reclaim(long now, int maxWork)
+    public int RemoveExpired(long now, int maxWork)
     {
         lock (_lock)
         {
-            return _register.Reclaim(now, maxWork);
+            return _registry.RemoveExpired(now, maxWork);
         }
     }
 
     /// <summary>
     /// Appends up to <paramref name="count"/> of the shard's most frequently read keys to <paramref name="target"/>.
     /// </summary>
-    public void AddHottest(int count, long now, List<HotKey> target)
+    public void CollectHotKeys(int count, long now, List<HotKey> target)
     {
         lock (_lock)
         {
-            _register.ThrowIfClosed();
-            _hits.Tell(_register.Policy, _register.HotKeys, _index, now);
-            _register.HotKeys.Fade(now);
-            foreach (HotEntry hot in _register.HotKeys.Top(count))
+            _registry.ThrowIfClosed();
+            _readBuffer.DrainAll(_registry.Policy, _registry.HotKeys, _index, now);
+            _registry.HotKeys.Decay(now);
+            foreach (HotEntry hot in _registry.HotKeys.GetTop(count))
             {
-                if (!_index.ContainsAlive(hot.Entry, hot.Hash)) continue;
-                EntryShape shape = _memory.Shape(hot.Entry);
+                if (!_index.ContainsLive(hot.Entry, hot.Hash)) continue;
+                EntryShape shape = _memory.ReadShape(hot.Entry);
                 byte[] key = new byte[shape.KeyLength];
                 _ = new PayloadReader(_memory, hot.Entry, in shape).TryCopyTo(key);
-                target.Add(new HotKey(key, hot.Rate));
+                target.Add(new HotKey(key, hot.ReadsPerSecond));
             }
         }
     }
 
-    public void AddTo(ref ShardCounters total)
+    public void AddCountersTo(ref ShardCounters total)
     {
         lock (_lock)
         {
-            total.Add(in _register.Counters);
-            total.Bytes += _register.PolicyGrowth + _register.Held.Bytes;
-            total.HeldBytes += _register.Held.Bytes;
-            total.Tombstones += _register.Tombstones.Count;
-            long misses = _hits.Misses;
+            total.Add(in _registry.Counters);
+            total.Bytes += _registry.PolicyGrowthBytes + _registry.Held.UnindexedBytes;
+            total.HeldBytes += _registry.Held.UnindexedBytes;
+            total.Tombstones += _registry.Tombstones.Count;
+            long misses = _readBuffer.Misses;
             total.Misses += misses;
-            total.Hits += _hits.Reads - misses;
-            if (_register.Policy is not MidpointLruPolicy midpoint) return;
+            total.Hits += _readBuffer.Reads - misses;
+            if (_registry.Policy is not MidpointLruPolicy midpoint) return;
             total.MadeYoung += midpoint.MadeYoung;
             total.NotMadeYoung += midpoint.NotMadeYoung;
         }
     }
 
     /// <summary>
-    /// Takes the shard's lock, verifies that its data structures agree, and adds a message to <paramref name="faults"/>
+    /// Takes the shard's lock, verifies that its data structures agree, and adds a message to <paramref name="errors"/>
     /// for each inconsistency.
     /// </summary>
-    public void Check(ICollection<string> faults)
+    public void CheckConsistency(ICollection<string> errors)
     {
-        lock (_lock) _register.Check(faults);
+        lock (_lock) _registry.CheckConsistency(errors);
     }
 
     /// <summary>Closes the shard, so that later reads and writes throw <see cref="ObjectDisposedException"/>.</summary>
     public void Close()
     {
-        lock (_lock) _register.Close();
+        lock (_lock) _registry.Close();
     }
 
     /// <summary>
     /// Releases the physical memory of the shard and of its whole page region. All shards that share the region must be
     /// closed first.
     /// </summary>
-    public void Dispose() => _register.Dispose();
+    public void Dispose() => _registry.Dispose();
 
     // Returns whether the value is within the size limit and the entry would fit in an empty shard. An entry whose
     // lengths fit in the compact header fits in even the smallest shard, so the full calculation is skipped for it.
     private bool CanHold(int keyLength, int valueLength)
     {
         if (valueLength > _limits.MaxValueBytes) return false;
-        bool isCompact = valueLength <= EntryLayout.MaxShortValue && keyLength <= EntryLayout.MaxShortKey;
+        bool isCompact = valueLength <= EntryLayout.MaxCompactValueLength && keyLength <= EntryLayout.MaxCompactKeyLength;
         return isCompact || _writer.CanHold(keyLength, valueLength);
     }
 
@@ -257,24 +257,24 @@ internal sealed class Shard : IDisposable
     private WriteResult RemoveAbsentLocked(
         uint tombstone, scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        WriteResult absent = new(WriteStatus.NotFound, 0);
+        WriteResult notFound = new(WriteStatus.NotFound, 0);
         if (tombstone != 0)
         {
             ulong version = _memory.Version(tombstone);
             bool isOlder = options.Version < version;
-            if (isOlder) return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : absent;
-            if (options.Version == version && options.When == Condition.IfNewer) absent = new(absent.Status, version);
-            if (options.Version == version && options.ExpiresAt <= _memory.EndsAt(tombstone)) return absent;
+            if (isOlder) return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : notFound;
+            if (options.Version == version && options.When == Condition.IfNewer) notFound = new(notFound.Status, version);
+            if (options.Version == version && options.ExpiresAt <= _memory.ExpirationTime(tombstone)) return notFound;
         }
 
-        if (!LeavesTombstone(in options, now) || !ConditionRule.Allows(in options, null)) return absent;
-        _writer.Bury(tombstone, key, in options, now);
-        return absent;
+        if (!LeavesTombstone(in options, now) || !ConditionEvaluator.IsMet(in options, null)) return notFound;
+        _writer.WriteTombstone(tombstone, key, in options, now);
+        return notFound;
     }
 
-    private bool IsGreater(scoped ReadOnlySpan<byte> value, uint entry)
+    private bool IsValueGreater(scoped ReadOnlySpan<byte> value, uint entry)
     {
-        EntryShape shape = _memory.Shape(entry);
+        EntryShape shape = _memory.ReadShape(entry);
         var payload = new PayloadReader(_memory, entry, in shape);
         payload.Skip(shape.KeyLength);
         int order = payload.CompareWith(value[..Math.Min(value.Length, shape.ValueLength)]);
@@ -286,14 +286,14 @@ internal sealed class Shard : IDisposable
     /// rewriting the entry. The caller must hold the shard's lock.
     /// </summary>
     /// <returns>False if there was no space to rewrite the entry. In that case the entry is evicted.</returns>
-    private bool RenewLocked(uint entry, scoped EntryKey key, scoped in WriteOptions options, long endsAt, long now)
+    private bool TrySetExpirationLocked(uint entry, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
     {
-        EntryShape shape = _memory.Shape(entry);
-        EntryInfo info = _memory.Info(entry, shape);
-        WriteOptions renewed = options with { Flags = info.Flags, Mark = info.Mark };
-        if (_writer.TryRenew(entry, in renewed, endsAt))
+        EntryShape shape = _memory.ReadShape(entry);
+        EntryInfo info = _memory.ReadInfo(entry, shape);
+        WriteOptions updated = options with { Flags = info.Flags, IsMarked = info.IsMarked };
+        if (_writer.TrySetExpirationInPlace(entry, in updated, expirationTime))
         {
-            _register.Policy.Hit(entry, key.Hash, now);
+            _registry.Policy.RecordHit(entry, key.Hash, now);
             return true;
         }
 
@@ -302,15 +302,15 @@ internal sealed class Shard : IDisposable
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
-        StoreOutcome outcome = _writer.Store(entry, key, value, in renewed, endsAt, now);
+        StoreOutcome outcome = _writer.Store(entry, key, value, in updated, expirationTime, now);
         ArrayPool<byte>.Shared.Return(copy);
         // Freeing space evicted the entry and it was then added again, so count a write to keep the statistics
         // balanced.
-        if (outcome == StoreOutcome.Added) _register.Counters.Writes++;
-        if (outcome != StoreOutcome.NoRoom) return true;
-        entry = _register.FindAlive(key, now);
+        if (outcome == StoreOutcome.Added) _registry.Counters.Writes++;
+        if (outcome != StoreOutcome.NoSpace) return true;
+        entry = _registry.FindLive(key, now);
         // Evict the entry, because it must not stay in the store with its old expiration.
-        if (entry != 0) _register.Drop(entry, key.Hash, RemovalReason.Evicted);
+        if (entry != 0) _registry.Remove(entry, key.Hash, RemovalReason.Evicted);
         return false;
     }
 }

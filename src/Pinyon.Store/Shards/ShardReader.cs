@@ -9,23 +9,23 @@ using Pinyon.Store.Observation;
 namespace Pinyon.Store.Shards;
 
 /// <summary>Reads entries from a shard optimistically, without taking the shard's lock in the common case.</summary>
-/// <param name="owner">
+/// <param name="shardLock">
 /// The shard's lock, which is taken only to update expiration, to drain the read buffer, or after repeated conflicts
 /// with writers.
 /// </param>
 /// <param name="sequence">The sequence lock that detects writes during a read.</param>
-/// <param name="hits">The buffer that records reads for the eviction policy.</param>
-/// <param name="register">The shard's entries and the data structures that track them.</param>
-internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hits, EntryRegister register)
+/// <param name="readBuffer">The buffer that records reads for the eviction policy.</param>
+/// <param name="registry">The shard's entries and the data structures that track them.</param>
+internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuffer readBuffer, EntryRegistry registry)
 {
     // A read finds the entry, copies the value, and then checks the sequence lock for a concurrent write. After a
     // conflict, the read retries. After this many attempts, it takes the shard's lock, copies the value to a temporary
     // buffer, and calls the sink after releasing the lock.
-    private const int Tries = 8;
-    private const int NeedsCare = EntryLayout.Long | EntryLayout.Idle | EntryLayout.Tombstone;
+    private const int MaxOptimisticAttempts = 8;
+    private const int SlowPathStateBits = EntryLayout.ExtendedSection | EntryLayout.IdleSection | EntryLayout.TombstoneBit;
 
-    private readonly EntryIndex _index = register.Index;
-    private readonly EntryMemory _memory = register.Memory;
+    private readonly EntryIndex _index = registry.Index;
+    private readonly EntryMemory _memory = registry.Memory;
 
     /// <summary>
     /// Looks up a key and copies its value into <paramref name="sink"/>. No lock is held while the sink runs.
@@ -35,48 +35,48 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
     {
         // Fast path for almost all reads: an unexpired entry in a single block, with no time to idle and no concurrent
         // write. All other cases fall back to ReadSlow.
-        uint begun = sequence.Begin();
+        uint startSequence = sequence.BeginRead();
         uint entry = _index.Find(key, hash);
-        if (entry == 0) return ReadWithCare(key, hash, now, ref sink);
+        if (entry == 0) return ReadSlow(key, hash, now, ref sink);
 
-        EntryShape shape = _memory.Shape(entry);
-        if (shape.Has(NeedsCare)) return ReadWithCare(key, hash, now, ref sink);
-        EntryInfo info = _memory.Info(entry, shape);
-        bool isOver = info.ExpiresAt != 0 && info.ExpiresAt <= now;
-        if (isOver || !IsTrue(begun)) return ReadWithCare(key, hash, now, ref sink);
+        EntryShape shape = _memory.ReadShape(entry);
+        if (shape.Has(SlowPathStateBits)) return ReadSlow(key, hash, now, ref sink);
+        EntryInfo info = _memory.ReadInfo(entry, shape);
+        bool isExpired = info.ExpiresAt != 0 && info.ExpiresAt <= now;
+        if (isExpired || !IsReadValid(startSequence)) return ReadSlow(key, hash, now, ref sink);
 
-        Span<byte> target = Fit<TSink>(sink.Reserve(in info), info.Length);
-        _memory.CopyShortValue(entry, shape, target);
-        if (!IsTrue(begun)) return ReadAgain(key, hash, now, ref sink, target, info);
+        Span<byte> target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
+        _memory.CopyCompactValue(entry, shape, target);
+        if (!IsReadValid(startSequence)) return RetryRead(key, hash, now, ref sink, target, info);
         sink.Commit(in info);
-        if (hits.Hit(entry, hash)) TellPolicy(now);
+        if (readBuffer.RecordHit(entry, hash)) TryDrainReadBuffer(now);
         return ReadStatus.Found;
     }
 
-    private bool IsTrue(uint begun) => (begun & 1) == 0 && sequence.IsStill(begun);
+    private bool IsReadValid(uint startSequence) => (startSequence & 1) == 0 && sequence.IsUnchanged(startSequence);
 
     // Trims the sink's buffer to the value's length. Throws if the buffer is too short, unless it is empty or the sink
     // allows truncation.
-    private static Span<byte> Fit<TSink>(Span<byte> place, long length)
+    private static Span<byte> TrimBuffer<TSink>(Span<byte> buffer, long length)
         where TSink : IEntrySink, allows ref struct =>
-        place.IsEmpty || (TSink.TakesFirstBytes && place.Length < length) ? place : place[..(int)length];
+        buffer.IsEmpty || (TSink.AllowsTruncation && buffer.Length < length) ? buffer : buffer[..(int)length];
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private ReadStatus ReadWithCare<TSink>(
+    private ReadStatus ReadSlow<TSink>(
         scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
-        EntryInfo nothing = default;
-        return ReadWithCare(new(key, hash), now, ref sink, [], in nothing, isTold: false);
+        EntryInfo noInfo = default;
+        return ReadSlow(new(key, hash), now, ref sink, [], in noInfo, hasReserved: false);
     }
 
     // Retries a read whose fast path conflicted with a write. The EntryInfo is passed by value, because taking its
     // address would force the fast path to keep it in memory instead of in registers.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private ReadStatus ReadAgain<TSink>(
-        scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink, scoped Span<byte> target, EntryInfo known)
+    private ReadStatus RetryRead<TSink>(
+        scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink, scoped Span<byte> target, EntryInfo previousInfo)
         where TSink : IEntrySink, allows ref struct =>
-        ReadWithCare(new(key, hash), now, ref sink, target, in known, isTold: true);
+        ReadSlow(new(key, hash), now, ref sink, target, in previousInfo, hasReserved: true);
 
     /// <summary>
     /// Reads any kind of entry, retrying after conflicts with writers, and finally falls back to reading under the
@@ -86,59 +86,59 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="sink">Receives the value.</param>
     /// <param name="target">The buffer that the sink returned in an earlier attempt, if any.</param>
-    /// <param name="known">The metadata that was passed to the sink when it returned <paramref name="target"/>.</param>
-    /// <param name="isTold">
+    /// <param name="previousInfo">The metadata that was passed to the sink when it returned <paramref name="target"/>.</param>
+    /// <param name="hasReserved">
     /// Whether an earlier attempt has called <see cref="IEntrySink.Reserve"/>, so that <paramref name="target"/> and
-    /// <paramref name="known"/> are valid.
+    /// <paramref name="previousInfo"/> are valid.
     /// </param>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private ReadStatus ReadWithCare<TSink>(
+    private ReadStatus ReadSlow<TSink>(
         scoped EntryKey key,
         long now,
         ref TSink sink,
         scoped Span<byte> target,
-        in EntryInfo known,
-        bool isTold)
+        in EntryInfo previousInfo,
+        bool hasReserved)
         where TSink : IEntrySink, allows ref struct
     {
-        EntryInfo told = known;
-        for (int i = 0; i < Tries; i++)
+        EntryInfo reservedInfo = previousInfo;
+        for (int i = 0; i < MaxOptimisticAttempts; i++)
         {
             // 1. Find the entry and read its metadata. Retry if a write happened in the meantime.
-            uint begun = sequence.Begin();
+            uint startSequence = sequence.BeginRead();
             uint entry = _index.Find(key.Bytes, key.Hash);
             if (entry == 0 || _memory.IsTombstone(entry))
             {
-                if (!IsTrue(begun)) continue;
-                if (hits.Miss(key.Hash)) TellPolicy(now);
+                if (!IsReadValid(startSequence)) continue;
+                if (readBuffer.RecordMiss(key.Hash)) TryDrainReadBuffer(now);
                 return ReadStatus.NotFound;
             }
 
-            EntryShape shape = _memory.Shape(entry);
-            EntryInfo info = _memory.Info(entry, shape);
-            long endsAt = shape.Has(EntryLayout.Times) ? _memory.EndsAt(entry) : Expiry.Never;
-            if (!IsTrue(begun)) continue;
+            EntryShape shape = _memory.ReadShape(entry);
+            EntryInfo info = _memory.ReadInfo(entry, shape);
+            long expirationTime = shape.Has(EntryLayout.TimerSection) ? _memory.ExpirationTime(entry) : Expiry.Never;
+            if (!IsReadValid(startSequence)) continue;
 
             // 2. If the entry has expired or its time to idle must restart, take the lock to remove or update the
             //    entry, and then retry.
-            if (endsAt <= now || (info.Idle != 0 && Expiry.Of(info.ExpiresAt, info.Idle, now) > endsAt))
+            if (expirationTime <= now || (info.TimeToIdle != 0 && Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now) > expirationTime))
             {
-                TouchOrDrop(key, now);
+                RefreshOrExpire(key, now);
                 continue;
             }
 
             // 3. Get a buffer from the sink, unless an earlier attempt got one for the same metadata.
-            if (!isTold || info != told)
+            if (!hasReserved || info != reservedInfo)
             {
-                target = Fit<TSink>(sink.Reserve(in info), info.Length);
-                told = info;
-                isTold = true;
+                target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
+                reservedInfo = info;
+                hasReserved = true;
             }
 
             // 4. Copy the value. Retry if a write has happened since step 1.
-            if (!_memory.TryCopyValue(entry, in shape, target) || !IsTrue(begun)) continue;
+            if (!_memory.TryCopyValue(entry, in shape, target) || !IsReadValid(startSequence)) continue;
             sink.Commit(in info);
-            if (hits.Hit(entry, key.Hash)) TellPolicy(now);
+            if (readBuffer.RecordHit(entry, key.Hash)) TryDrainReadBuffer(now);
             return ReadStatus.Found;
         }
 
@@ -150,25 +150,25 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
     /// shard's lock.
     /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void TellPolicy(long now)
+    private void TryDrainReadBuffer(long now)
     {
-        if (!owner.TryEnter()) return;
+        if (!shardLock.TryEnter()) return;
         try
         {
-            if (!register.IsClosed) hits.TellOwn(register.Policy, register.HotKeys, _index, now);
+            if (!registry.IsClosed) readBuffer.DrainCurrentStripe(registry.Policy, registry.HotKeys, _index, now);
         }
         finally
         {
-            owner.Exit();
+            shardLock.Exit();
         }
     }
 
-    private void TouchOrDrop(scoped EntryKey key, long now)
+    private void RefreshOrExpire(scoped EntryKey key, long now)
     {
-        lock (owner)
+        lock (shardLock)
         {
-            uint entry = register.FindAlive(key, now);
-            if (entry != 0) register.Touch(entry, now);
+            uint entry = registry.FindLive(key, now);
+            if (entry != 0) registry.RestartTimeToIdle(entry, now);
         }
     }
 
@@ -182,24 +182,24 @@ internal sealed class ShardReader(Lock owner, ShardSequence sequence, HitRing hi
     {
         byte[] copy;
         EntryInfo info;
-        lock (owner)
+        lock (shardLock)
         {
-            uint entry = register.FindAlive(key, now);
+            uint entry = registry.FindLive(key, now);
             if (entry == 0)
             {
-                hits.Miss(key.Hash);
+                readBuffer.RecordMiss(key.Hash);
                 return ReadStatus.NotFound;
             }
 
-            register.Touch(entry, now);
-            hits.Hit(entry, key.Hash);
-            EntryShape shape = _memory.Shape(entry);
-            info = _memory.Info(entry, shape);
+            registry.RestartTimeToIdle(entry, now);
+            readBuffer.RecordHit(entry, key.Hash);
+            EntryShape shape = _memory.ReadShape(entry);
+            info = _memory.ReadInfo(entry, shape);
             copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
             _memory.TryCopyValue(entry, in shape, copy.AsSpan(0, shape.ValueLength));
         }
 
-        Span<byte> target = Fit<TSink>(sink.Reserve(in info), info.Length);
+        Span<byte> target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
         if (!target.IsEmpty) copy.AsSpan(0, target.Length).CopyTo(target);
         ArrayPool<byte>.Shared.Return(copy);
         sink.Commit(in info);

@@ -8,70 +8,70 @@ namespace Pinyon.Store.Shards;
 /// <summary>
 /// Writes entries, tombstones and uncommitted entries into one shard. Callers must hold the shard's lock.
 /// </summary>
-/// <param name="register">The shard's entries and the data structures that track them.</param>
+/// <param name="registry">The shard's entries and the data structures that track them.</param>
 /// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
-/// <param name="room">Frees space before each write.</param>
-internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence, ShardRoom room)
+/// <param name="reclaimer">Frees space before each write.</param>
+internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence, SpaceReclaimer reclaimer)
 {
     // A write frees space, allocates blocks, fills them while readers cannot reach them, and then publishes the entry
     // through the registry. The exception is a new value of the same size class as the old value, which is overwritten
     // in place.
-    private readonly EntryRegister _register = register;
-    private readonly ShardSequence _sequence = sequence;
-    private readonly ShardRoom _room = room;
-    private readonly EntrySlots _slots = register.Slots;
-    private readonly EntryMemory _memory = register.Memory;
+    private readonly EntryRegistry _registry = registry;
+    private readonly SequenceLock _sequence = sequence;
+    private readonly SpaceReclaimer _reclaimer = reclaimer;
+    private readonly EntryBlocks _blocks = registry.Blocks;
+    private readonly EntryMemory _memory = registry.Memory;
 
     /// <summary>
     /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.
     /// </summary>
     public bool CanHold(int keyLength, int valueLength) =>
-        EntryShape.Of(keyLength, valueLength, ShardLimits.AllBlocks, _memory.Classes)
-            .Spread(_memory.Classes)
-            .FitsAlone((int)(_register.CapacityBytes / _memory.Classes.PageBytes));
+        EntryShape.Create(keyLength, valueLength, ShardLimits.AllSections, _memory.Classes)
+            .PlanBlocks(_memory.Classes)
+            .FitsInEmptyShard((int)(_registry.CapacityBytes / _memory.Classes.PageBytes));
 
     /// <summary>Stores a value, replacing the key's current entry or tombstone if there is one.</summary>
-    /// <param name="place">The key's current entry or tombstone, or 0 if it has neither.</param>
+    /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="key">The key to write.</param>
     /// <param name="value">The value. It must be small enough to fit in an empty shard.</param>
     /// <param name="options">The new entry's version, flags and expiration.</param>
-    /// <param name="endsAt">
+    /// <param name="expirationTime">
     /// The expiration time that results from <paramref name="options"/>, in milliseconds. Must be after
     /// <paramref name="now"/>.
     /// </param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome Store(
-        uint place,
+        uint existing,
         scoped EntryKey key,
         scoped ReadOnlySpan<byte> value,
         scoped in WriteOptions options,
-        long endsAt,
+        long expirationTime,
         long now)
     {
-        var shape = EntryShape.Of(key.Bytes.Length, value.Length, in options, _memory.Classes);
-        SlotPlan plan = shape.Spread(_memory.Classes);
-        if (place != 0 && CanRewrite(place, in plan))
+        var shape = EntryShape.Create(key.Bytes.Length, value.Length, in options, _memory.Classes);
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
+        if (existing != 0 && CanOverwriteInPlace(existing, in plan))
         {
-            _register.Unarm(place);
-            _sequence.BeginChange();
-            _memory.WriteHead(place, in shape, in options, endsAt);
-            _slots.Fill(place, in shape, key.Bytes, value);
-            _sequence.EndChange();
-            _register.Arm(place);
-            _register.Policy.Hit(place, key.Hash, now);
+            _registry.UnscheduleExpiration(existing);
+            _sequence.BeginWrite();
+            _memory.WriteHeader(existing, in shape, in options, expirationTime);
+            _blocks.Fill(existing, in shape, key.Bytes, value);
+            _sequence.EndWrite();
+            _registry.ScheduleExpiration(existing);
+            _registry.Policy.RecordHit(existing, key.Hash, now);
             return StoreOutcome.Replaced;
         }
 
-        if (!_room.CouldHold(in plan, key.Hash)) return StoreOutcome.NoRoom;
-        bool replaces = place != 0;
-        if (replaces && !_room.HasPages(in plan, key.Hash)) PrepareToReplace(place, key.Hash, now);
-        if (!_room.Make(in plan, key, _register.WeightOf(in plan), replaces, now)) return StoreOutcome.NoRoom;
+        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
+        bool replaces = existing != 0;
+        if (replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash)) PrepareToReplace(existing, key.Hash, now);
+        if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now)) return StoreOutcome.NoSpace;
 
         // Readers cannot reach the new blocks yet, so they are filled outside the sequence lock, and a slow copy does
         // not make readers retry.
-        uint target = _slots.Take(in shape, in plan);
-        _memory.WriteHead(target, in shape, in options, endsAt);
-        _slots.Fill(target, in shape, key.Bytes, value);
+        uint target = _blocks.Allocate(in shape, in plan);
+        _memory.WriteHeader(target, in shape, in options, expirationTime);
+        _blocks.Fill(target, in shape, key.Bytes, value);
         return Publish(target, key, replaces, now);
     }
 
@@ -83,29 +83,29 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
     /// <param name="key">The removed key.</param>
     /// <param name="options">The tombstone's version, flags, marked bit and expiration time.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
-    public void Bury(uint replaced, scoped EntryKey key, scoped in WriteOptions options, long now)
+    public void WriteTombstone(uint replaced, scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        if (replaced != 0) _register.Drop(replaced, key.Hash, RemovalReason.Replaced);
+        if (replaced != 0) _registry.Remove(replaced, key.Hash, RemovalReason.Replaced);
 
-        WriteOptions lasting = options with { Idle = 0 };
-        var shape = EntryShape.Of(key.Bytes.Length, 0, in lasting, _memory.Classes);
-        shape = shape with { State = shape.State | EntryLayout.Tombstone };
-        SlotPlan plan = shape.Spread(_memory.Classes);
-        long charge = Charge.Of(in plan, _memory.Classes);
-        bool fits = _register.Tombstones.CanHold(charge);
-        while (fits && !_register.Tombstones.HasRoom(charge)) _register.TryDropTombstone();
-        Weight added = new(charge, 0);
-        if (!fits || !_room.Make(in plan, key, added, replaces: false, now))
+        WriteOptions withoutIdle = options with { TimeToIdle = 0 };
+        var shape = EntryShape.Create(key.Bytes.Length, 0, in withoutIdle, _memory.Classes);
+        shape = shape with { State = shape.State | EntryLayout.TombstoneBit };
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
+        long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
+        bool fits = _registry.Tombstones.CanHold(charge);
+        while (fits && !_registry.Tombstones.HasSpaceFor(charge)) _registry.TryDropTombstone();
+        EntryWeight added = new(charge, 0);
+        if (!fits || !_reclaimer.TryMakeSpace(in plan, key, added, replaces: false, now))
         {
-            _register.Floors.Raise(_register.Floors.NumberOf(key.Bytes), options.Version);
-            _register.Counters.TombstonesDroppedEarly++;
+            _registry.Watermarks.Raise(_registry.Watermarks.GetIndex(key.Bytes), options.Version);
+            _registry.Counters.TombstonesDroppedEarly++;
             return;
         }
 
-        uint target = _slots.Take(in shape, in plan);
-        _memory.WriteHead(target, in shape, in lasting, options.ExpiresAt);
-        _slots.Fill(target, in shape, key.Bytes, []);
-        _register.AddTombstone(target, key.Hash);
+        uint target = _blocks.Allocate(in shape, in plan);
+        _memory.WriteHeader(target, in shape, in withoutIdle, options.ExpiresAt);
+        _blocks.Fill(target, in shape, key.Bytes, []);
+        _registry.AddTombstone(target, key.Hash);
     }
 
     /// <summary>
@@ -113,79 +113,79 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
     /// key.
     /// </summary>
     /// <returns>The entry's reference, or 0 if other uncommitted or pinned entries use too much memory.</returns>
-    public uint BeginDraft(scoped EntryKey key, int valueLength, long now)
+    public uint AllocateUncommitted(scoped EntryKey key, int valueLength, long now)
     {
         // The entry's expiration and flags are not known until it is committed, so allocate every optional header
         // section.
-        WriteOptions allBlocks = ShardLimits.AllBlocks;
-        var shape = EntryShape.Of(key.Bytes.Length, valueLength, in allBlocks, _memory.Classes);
-        SlotPlan plan = shape.Spread(_memory.Classes);
-        long charge = Charge.Of(in plan, _memory.Classes);
-        if (!_room.CouldHold(in plan, key.Hash) || !_register.Held.TryTakeForDraft(charge)) return 0;
-        if (!_room.Make(in plan, key, new(charge, 0), replaces: false, now))
+        WriteOptions allSections = ShardLimits.AllSections;
+        var shape = EntryShape.Create(key.Bytes.Length, valueLength, in allSections, _memory.Classes);
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
+        long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
+        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash) || !_registry.Held.TryAcquireUncommittedQuota(charge)) return 0;
+        if (!_reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now))
         {
-            _register.Held.GiveBackOfDraft(charge);
+            _registry.Held.ReleaseUncommittedQuota(charge);
             return 0;
         }
 
-        uint draft = _slots.Take(in shape, in plan);
-        _memory.WriteHead(draft, in shape, in allBlocks, Expiry.Never);
-        _slots.Fill(draft, in shape, key.Bytes, []);
-        _register.Held.AddDraft(draft);
-        return draft;
+        uint uncommitted = _blocks.Allocate(in shape, in plan);
+        _memory.WriteHeader(uncommitted, in shape, in allSections, Expiry.Never);
+        _blocks.Fill(uncommitted, in shape, key.Bytes, []);
+        _registry.Held.AddUncommitted(uncommitted);
+        return uncommitted;
     }
 
     /// <summary>
     /// Commits a completely filled uncommitted entry: writes its metadata and adds it to the index, replacing the key's
     /// current entry or tombstone.
     /// </summary>
-    /// <param name="draft">The entry to commit. It stays uncommitted if there is no space for it in the index.</param>
+    /// <param name="uncommitted">The entry to commit. It stays uncommitted if there is no space for it in the index.</param>
     /// <param name="replaces">Whether the key currently has an entry or a tombstone.</param>
     /// <param name="key">The entry's key.</param>
     /// <param name="options">The entry's version, flags and expiration.</param>
-    /// <param name="endsAt">
+    /// <param name="expirationTime">
     /// The expiration time that results from <paramref name="options"/>, in milliseconds. Must be after
     /// <paramref name="now"/>.
     /// </param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
-    public StoreOutcome PublishDraft(
-        uint draft, bool replaces, scoped EntryKey key, scoped in WriteOptions options, long endsAt, long now)
+    public StoreOutcome Commit(
+        uint uncommitted, bool replaces, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
     {
-        EntryShape shape = _memory.Shape(draft);
-        SlotPlan plan = shape.Spread(_memory.Classes);
+        EntryShape shape = _memory.ReadShape(uncommitted);
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         // The entry's bytes were charged to the budget when it was allocated, so add only its policy charge.
-        Weight added = _register.WeightOf(in plan) with { Bytes = 0 };
-        SlotPlan none = SlotPlan.None;
-        if (!_room.Make(in none, key, added, replaces, now)) return StoreOutcome.NoRoom;
+        EntryWeight added = _registry.GetWeight(in plan) with { Bytes = 0 };
+        BlockPlan none = BlockPlan.None;
+        if (!_reclaimer.TryMakeSpace(in none, key, added, replaces, now)) return StoreOutcome.NoSpace;
 
-        shape = shape with { State = shape.State | (options.Mark ? EntryLayout.Mark : 0) };
-        _memory.WriteHead(draft, in shape, in options, endsAt);
-        _register.Held.RemoveDraft(draft);
-        return Publish(draft, key, replaces, now);
+        shape = shape with { State = shape.State | (options.IsMarked ? EntryLayout.MarkedBit : 0) };
+        _memory.WriteHeader(uncommitted, in shape, in options, expirationTime);
+        _registry.Held.RemoveUncommitted(uncommitted);
+        return Publish(uncommitted, key, replaces, now);
     }
 
     /// <summary>Frees the memory of an uncommitted entry that will not be committed.</summary>
-    public void DiscardDraft(uint draft)
+    public void DiscardUncommitted(uint uncommitted)
     {
-        _register.Held.RemoveDraft(draft);
-        _slots.Free(draft);
+        _registry.Held.RemoveUncommitted(uncommitted);
+        _blocks.Free(uncommitted);
     }
 
     /// <summary>
     /// Handles a write whose expiration time has already passed: removes the key's current entry, if any, and stores
     /// nothing. The write is reported as stored and counted as expired.
     /// </summary>
-    public WriteResult Forget(uint replaced, scoped EntryKey key, scoped in WriteOptions options)
+    public WriteResult ApplyExpiredWrite(uint replaced, scoped EntryKey key, scoped in WriteOptions options)
     {
-        _register.Counters.Writes++;
+        _registry.Counters.Writes++;
         if (replaced == 0)
         {
-            _register.Counters.Expired++;
+            _registry.Counters.Expired++;
         }
         else
         {
-            _register.Counters.Replaced++;
-            _register.Drop(replaced, key.Hash, RemovalReason.Expired);
+            _registry.Counters.Replaced++;
+            _registry.Remove(replaced, key.Hash, RemovalReason.Expired);
         }
 
         return new(WriteStatus.Stored, options.Version);
@@ -195,18 +195,18 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
     /// Updates the shard's statistics for the outcome of a write, and converts the outcome to the caller's
     /// <see cref="WriteResult"/>.
     /// </summary>
-    public WriteResult Count(StoreOutcome outcome, scoped EntryKey key, scoped in WriteOptions options)
+    public WriteResult RecordOutcome(StoreOutcome outcome, scoped EntryKey key, scoped in WriteOptions options)
     {
-        if (outcome == StoreOutcome.NoRoom)
+        if (outcome == StoreOutcome.NoSpace)
         {
-            _register.Counters.Refused++;
-            uint entry = _register.Index.Find(key.Bytes, key.Hash);
-            bool isThere = entry != 0 && !_memory.IsTombstone(entry);
-            return new(WriteStatus.TooLarge, isThere ? _memory.Version(entry) : 0);
+            _registry.Counters.Refused++;
+            uint entry = _registry.Index.Find(key.Bytes, key.Hash);
+            bool isLive = entry != 0 && !_memory.IsTombstone(entry);
+            return new(WriteStatus.TooLarge, isLive ? _memory.Version(entry) : 0);
         }
 
-        _register.Counters.Writes++;
-        if (outcome == StoreOutcome.Replaced) _register.Counters.Replaced++;
+        _registry.Counters.Writes++;
+        if (outcome == StoreOutcome.Replaced) _registry.Counters.Replaced++;
         return new(WriteStatus.Stored, options.Version);
     }
 
@@ -214,57 +214,57 @@ internal sealed class ShardWriter(EntryRegister register, ShardSequence sequence
     /// Updates an entry's version and expiration in place, if the entry has the required header sections.
     /// </summary>
     /// <returns>False if the entry needs different header sections. In that case the entry is unchanged.</returns>
-    public bool TryRenew(uint entry, scoped in WriteOptions options, long endsAt)
+    public bool TrySetExpirationInPlace(uint entry, scoped in WriteOptions options, long expirationTime)
     {
-        EntryShape shape = _memory.Shape(entry);
-        var wanted = EntryShape.Of(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
+        EntryShape shape = _memory.ReadShape(entry);
+        var newShape = EntryShape.Create(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
         // A large entry may keep header sections that it does not need, because dropping them would mean copying the
         // value. This requires the idle section: without it, the timer section could not distinguish "never expires"
         // from the maximum time to live.
-        bool isLong = shape.Has(EntryLayout.Long) && shape.Has(EntryLayout.Idle);
-        bool fits = isLong ? (wanted.State & ~shape.State) == 0 : wanted.State == shape.State;
+        bool allowsSpareSections = shape.Has(EntryLayout.ExtendedSection) && shape.Has(EntryLayout.IdleSection);
+        bool fits = allowsSpareSections ? (newShape.State & ~shape.State) == 0 : newShape.State == shape.State;
         if (!fits) return false;
-        _register.Unarm(entry);
-        _sequence.BeginChange();
-        _memory.WriteHead(entry, in shape, in options, endsAt);
-        _sequence.EndChange();
-        _register.Arm(entry);
+        _registry.UnscheduleExpiration(entry);
+        _sequence.BeginWrite();
+        _memory.WriteHeader(entry, in shape, in options, expirationTime);
+        _sequence.EndWrite();
+        _registry.ScheduleExpiration(entry);
         return true;
     }
 
-    private bool CanRewrite(uint entry, in SlotPlan plan)
+    private bool CanOverwriteInPlace(uint entry, in BlockPlan plan)
     {
-        if (plan.HasPieces || _memory.IsTombstone(entry) || _register.Held.IsPinned(entry)) return false;
-        SlotPlan present = _memory.Shape(entry).Spread(_memory.Classes);
-        return !present.HasPieces && present.SizeClass == plan.SizeClass;
+        if (plan.HasSegments || _memory.IsTombstone(entry) || _registry.Held.IsPinned(entry)) return false;
+        BlockPlan currentPlan = _memory.ReadShape(entry).PlanBlocks(_memory.Classes);
+        return !currentPlan.HasSegments && currentPlan.SizeClass == plan.SizeClass;
     }
 
     /// <summary>
     /// Prepares to overwrite an entry when pages are scarce. An entry with segments is removed first to free its pages.
     /// Any other entry is marked as recently used, so that other entries are evicted before it.
     /// </summary>
-    private void PrepareToReplace(uint place, ulong hash, long now)
+    private void PrepareToReplace(uint existing, ulong hash, long now)
     {
-        if (_memory.IsTombstone(place)) return;
+        if (_memory.IsTombstone(existing)) return;
 
         // Remove a large old value before allocating the new one, because holding both could evict many other entries.
         // The key is briefly absent instead.
-        if (_memory.Shape(place).Spread(_memory.Classes).HasPieces) _register.Drop(place, hash, RemovalReason.Replaced);
-        else _register.Policy.Hit(place, hash, now);
+        if (_memory.ReadShape(existing).PlanBlocks(_memory.Classes).HasSegments) _registry.Remove(existing, hash, RemovalReason.Replaced);
+        else _registry.Policy.RecordHit(existing, hash, now);
     }
 
     private StoreOutcome Publish(uint written, scoped EntryKey key, bool replaces, long now)
     {
         // Look up the key again, because freeing space may have moved or evicted its current entry.
-        uint place = replaces ? _register.Index.Find(key.Bytes, key.Hash) : 0;
-        if (place != 0 && !_memory.IsTombstone(place))
+        uint existing = replaces ? _registry.Index.Find(key.Bytes, key.Hash) : 0;
+        if (existing != 0 && !_memory.IsTombstone(existing))
         {
-            _register.Replace(place, written, key.Hash, now);
+            _registry.Replace(existing, written, key.Hash, now);
             return StoreOutcome.Replaced;
         }
 
-        if (place != 0) _register.Drop(place, key.Hash, RemovalReason.Replaced);
-        _register.Add(written, key.Hash, now);
+        if (existing != 0) _registry.Remove(existing, key.Hash, RemovalReason.Replaced);
+        _registry.Add(written, key.Hash, now);
         return StoreOutcome.Added;
     }
 }

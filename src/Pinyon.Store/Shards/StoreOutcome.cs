@@ -13,5 +13,5 @@ internal enum StoreOutcome : byte
     /// The value was not stored, because memory that cannot be evicted leaves too little space: uncommitted entries,
     /// pinned values and the eviction policy's tables. Nothing changed.
     /// </summary>
-    NoRoom,
+    NoSpace,
 }

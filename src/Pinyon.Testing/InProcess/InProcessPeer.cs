@@ -23,25 +23,25 @@ internal sealed class InProcessPeer(
     /// How long a request waits without any reply from the member before it fails, provided that the link is down so
     /// that a ping would fail too. This imitates the keep-alive of a real peer connection.
     /// </summary>
-    private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromSeconds(1.5);
 
-    private long _heard = time.GetTimestamp();
+    private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
 
-    public async ValueTask<PeerReply> AskAsync(
+    public async ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try
         {
             PeerReply reply = await SendWithTimeoutAsync(request, timeout, cancellationToken);
-            _heard = time.GetTimestamp();
-            observer?.Replied(reply);
+            _lastReplyTimestamp = time.GetTimestamp();
+            observer?.OnReply(reply);
             return reply;
         }
-        catch (PeerException fault)
+        catch (PeerException error)
         {
-            _isOpen &= fault.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut);
-            observer?.Failed(fault);
+            _isOpen &= error.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut);
+            observer?.OnFailure(error);
             throw;
         }
     }
@@ -50,46 +50,46 @@ internal sealed class InProcessPeer(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        transport.Count(member, request.Operation);
-        using var late = new CancellationTokenSource(timeout, time);
+        transport.CountRequest(member, request.Operation);
+        using var timedOut = new CancellationTokenSource(timeout, time);
         // Not disposed, because a late keep-alive timer callback may still cancel it.
-        var silent = new CancellationTokenSource();
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, late.Token, silent.Token);
-        long sent = time.GetTimestamp();
-        using ITimer pulse = time.CreateTimer(_ => Check(), state: null, LongestSilence, LongestSilence / 10);
+        var unreachable = new CancellationTokenSource();
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timedOut.Token, unreachable.Token);
+        long sentTimestamp = time.GetTimestamp();
+        using ITimer keepAliveTimer = time.CreateTimer(_ => CheckKeepAlive(), state: null, KeepAliveTimeout, KeepAliveTimeout / 10);
         try
         {
-            PeerReply reply = await DeliverAsync(request, end.Token);
+            PeerReply reply = await DeliverAsync(request, linked.Token);
             return reply.Results.Length == request.Items.Length
                 ? reply
-                : throw PeerFailureText.WrongCount(member, reply.Results.Length, request.Items.Length);
+                : throw PeerExceptionFactory.WrongResultCount(member, reply.Results.Length, request.Items.Length);
         }
-        catch (Exception fault) when (fault is not PeerException)
+        catch (Exception error) when (error is not PeerException)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (silent.IsCancellationRequested)
+            if (unreachable.IsCancellationRequested)
             {
-                throw PeerFailureText.Make(
+                throw PeerExceptionFactory.Create(
                     PeerFailure.Unreachable, member, "it does not respond", new TimeoutException());
             }
 
-            if (late.IsCancellationRequested) throw PeerFailureText.Make(PeerFailure.TimedOut, member, "", fault);
-            throw PeerFailureText.Make(PeerFailure.Broken, member, fault.Message, fault);
+            if (timedOut.IsCancellationRequested) throw PeerExceptionFactory.Create(PeerFailure.TimedOut, member, "", error);
+            throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, error.Message, error);
         }
 
-        void Check()
+        void CheckKeepAlive()
         {
-            TimeSpan silence = time.GetElapsedTime(Math.Max(sent, _heard));
-            if (silence >= LongestSilence && !transport.Connects(sender, member)) silent.Cancel();
+            TimeSpan silence = time.GetElapsedTime(Math.Max(sentTimestamp, _lastReplyTimestamp));
+            if (silence >= KeepAliveTimeout && !transport.IsReachable(sender, member)) unreachable.Cancel();
         }
     }
 
     private async ValueTask<PeerReply> DeliverAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        if (transport.LinkBetween(sender, member) is InProcessLink.Refused
-            || transport.HandlerAt(member) is not { } handler)
+        if (transport.GetLinkState(sender, member) is InProcessLinkState.Refused
+            || transport.GetHandler(member) is not { } handler)
         {
-            throw PeerFailureText.Make(
+            throw PeerExceptionFactory.Create(
                 PeerFailure.Unreachable,
                 member,
                 "connection refused",
@@ -97,7 +97,7 @@ internal sealed class InProcessPeer(
                 wasNeverSent: true);
         }
 
-        ValueStream? stream = request.Items is [{ Stream: { } lent }] ? lent : null;
+        ValueStream? stream = request.Items is [{ Stream: { } valueStream }] ? valueStream : null;
         if (stream is not null)
         {
             byte[] value = new byte[stream.Length];
@@ -105,41 +105,41 @@ internal sealed class InProcessPeer(
             request = request with { Items = [request.Items[0] with { Value = value, Stream = null }] };
         }
 
-        ReadOnlyMemory<byte> message = ThroughTheWire(request, RequestCodec.Write);
-        ThrowIfFault(RequestCodec.Read(message, out PeerRequest? arriving));
+        ReadOnlyMemory<byte> message = PassThroughCodec(request, RequestCodec.Write);
+        ThrowIfProtocolError(RequestCodec.Read(message, out PeerRequest? received));
         if (stream is not null)
         {
-            PeerItem item = arriving!.Items[0]; // The sender streamed the value, so give the receiver a stream too.
-            item = item with { Value = default, Stream = new ValueInMemory(item.Value) };
-            arriving = arriving with { Items = [item] };
+            PeerItem item = received!.Items[0]; // The sender streamed the value, so give the receiver a stream too.
+            item = item with { Value = default, Stream = new MemoryValueStream(item.Value) };
+            received = received with { Items = [item] };
         }
 
-        return await TravelAsync(handler, arriving!, cancellationToken).WaitAsync(cancellationToken);
+        return await ExchangeAsync(handler, received!, cancellationToken).WaitAsync(cancellationToken);
     }
 
-    private async Task<PeerReply> TravelAsync(
+    private async Task<PeerReply> ExchangeAsync(
         IPeerHandler handler, PeerRequest request, CancellationToken cancellationToken)
     {
-        await transport.CarryAsync(sender, member);
+        await transport.TransmitAsync(sender, member);
         if (transport.BeforeDelivery is { } hook)
         {
             await hook(member, request);
         }
 
         if (!_isOpen) Open(handler);
-        else if (request.Operation is PeerOperation.Give) Tell(handler);
-        PeerReply reply = await handler.AnswerAsync(request, cancellationToken);
-        using BudgetShare share = reply.Share;
+        else if (request.Operation is PeerOperation.MigrateSlots) SendWatermarks(handler);
+        PeerReply reply = await handler.HandleAsync(request, cancellationToken);
+        using BudgetReservation share = reply.Reservation;
         if (reply.IsStreamed) reply = await reply.ReadToEndAsync(cancellationToken);
-        ReadOnlyMemory<byte> message = ThroughTheWire(reply, ReplyCodec.Write);
-        ThrowIfFault(ReplyCodec.Read(message, out PeerReply? returning));
+        ReadOnlyMemory<byte> message = PassThroughCodec(reply, ReplyCodec.Write);
+        ThrowIfProtocolError(ReplyCodec.Read(message, out PeerReply? decoded));
         if (transport.BeforeReply is { } replyHook)
         {
             await replyHook(member, request);
         }
 
-        await transport.CarryAsync(member, sender);
-        return returning!;
+        await transport.TransmitAsync(member, sender);
+        return decoded!;
     }
 
     /// <summary>
@@ -148,37 +148,37 @@ internal sealed class InProcessPeer(
     private void Open(IPeerHandler handler)
     {
         _isOpen = true;
-        PeerFloors[] theirs = [.. handler.Floors.Select(ThroughTheWire)];
-        Tell(handler);
-        foreach (PeerFloors floors in theirs) observer?.Cleared(floors);
+        GroupWatermarks[] remoteWatermarks = [.. handler.Watermarks.Select(PassThroughCodec)];
+        SendWatermarks(handler);
+        foreach (GroupWatermarks watermarks in remoteWatermarks) observer?.OnWatermarksReceived(watermarks);
     }
 
-    private void Tell(IPeerHandler handler)
+    private void SendWatermarks(IPeerHandler handler)
     {
-        foreach (PeerFloors floors in observer?.Floors ?? []) handler.Cleared(ThroughTheWire(floors));
+        foreach (GroupWatermarks watermarks in observer?.Watermarks ?? []) handler.OnWatermarksReceived(PassThroughCodec(watermarks));
     }
 
-    private PeerFloors ThroughTheWire(PeerFloors floors)
+    private GroupWatermarks PassThroughCodec(GroupWatermarks watermarks)
     {
-        ThrowIfFault(FloorsCodec.Read(ThroughTheWire(floors, FloorsCodec.Write), out PeerFloors? read));
+        ThrowIfProtocolError(WatermarksCodec.Read(PassThroughCodec(watermarks, WatermarksCodec.Write), out GroupWatermarks? read));
         return read!;
     }
 
-    private ReadOnlyMemory<byte> ThroughTheWire<T>(T value, Action<T, IBufferWriter<byte>> write)
+    private ReadOnlyMemory<byte> PassThroughCodec<T>(T value, Action<T, IBufferWriter<byte>> write)
     {
         var message = new ArrayBufferWriter<byte>();
         write(value, message);
         return message.WrittenCount <= transport.MaxMessageBytes
             ? message.WrittenMemory
-            : throw PeerFailureText.Make(
+            : throw PeerExceptionFactory.Create(
                 PeerFailure.TooLarge, member, $"it is longer than {transport.MaxMessageBytes} bytes");
     }
 
-    private void ThrowIfFault(WireFault fault)
+    private void ThrowIfProtocolError(ProtocolError error)
     {
-        if (fault is not WireFault.None)
+        if (error is not ProtocolError.None)
         {
-            throw PeerFailureText.Make(PeerFailure.Broken, member, WireFaultText.Describe(fault));
+            throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, ProtocolErrorMessages.Describe(error));
         }
     }
 }

@@ -14,11 +14,11 @@ namespace Pinyon.Testing.InProcess;
 /// network.
 /// </remarks>
 /// <param name="time">The clock for request timeouts and message delays.</param>
-internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, INetwork
+internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, ISimulatedNetwork
 {
     private readonly ConcurrentDictionary<HostPort, IPeerHandler> _handlers = new();
-    private readonly ConcurrentDictionary<(HostPort? From, HostPort To), InProcessLink> _links = new();
-    private readonly ConcurrentDictionary<(HostPort, PeerOperation), int> _calls = new();
+    private readonly ConcurrentDictionary<(HostPort? CreateSender, HostPort To), InProcessLinkState> _links = new();
+    private readonly ConcurrentDictionary<(HostPort, PeerOperation), int> _requestCounts = new();
     private TaskCompletionSource _linksChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The maximum size of an encoded message, in bytes. The default matches the real transport.</summary>
@@ -61,29 +61,29 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IN
     /// Sets the state of the links from all senders to <paramref name="member"/>, to inject or remove a network fault
     /// for later requests.
     /// </summary>
-    public void Set(Member member, InProcessLink link) => Set((null, member.Address), link);
+    public void SetLink(Member member, InProcessLinkState link) => SetLink((null, member.Address), link);
 
     /// <summary>
     /// Sets the state of the one-way link from one member to another. The state applies to both requests and replies in
     /// that direction.
     /// </summary>
     /// <remarks>
-    /// Affects only nodes whose transport was created by <see cref="From"/>, because other requests have no known
+    /// Affects only nodes whose transport was created by <see cref="CreateSender"/>, because other requests have no known
     /// sender.
     /// </remarks>
-    public void Set(Member from, Member to, InProcessLink link) => Set((from.Address, to.Address), link);
+    public void SetLink(Member from, Member to, InProcessLinkState link) => SetLink((from.Address, to.Address), link);
 
     /// <summary>
     /// Returns the number of requests for <paramref name="operation"/> that were sent to a member, including requests
     /// that were not delivered.
     /// </summary>
-    public int Calls(Member member, PeerOperation operation) =>
-        _calls.GetValueOrDefault((member.Address, operation));
+    public int GetRequestCount(Member member, PeerOperation operation) =>
+        _requestCounts.GetValueOrDefault((member.Address, operation));
 
     /// <summary>
     /// Returns the total number of requests that were sent to a member, including requests that were not delivered.
     /// </summary>
-    public int Calls(Member member) => Enum.GetValues<PeerOperation>().Sum(operation => Calls(member, operation));
+    public int GetRequestCount(Member member) => Enum.GetValues<PeerOperation>().Sum(operation => GetRequestCount(member, operation));
 
     /// <inheritdoc/>
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
@@ -93,65 +93,65 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IN
     /// Creates the peer transport for the node <paramref name="sender"/>, which measures request timeouts with that
     /// node's clock.
     /// </summary>
-    public IPeerTransport From(Member sender, TimeProvider senderTime) =>
+    public IPeerTransport CreateSender(Member sender, TimeProvider senderTime) =>
         new InProcessSender(this, sender, senderTime);
 
     /// <inheritdoc/>
-    IPeerTransport INetwork.Join(Member member, TimeProvider time) => From(member, time);
+    IPeerTransport ISimulatedNetwork.CreateTransport(Member member, TimeProvider time) => CreateSender(member, time);
 
     /// <inheritdoc/>
-    void INetwork.End(Member member) => _handlers.TryRemove(member.Address, out _);
+    void ISimulatedNetwork.StopMember(Member member) => _handlers.TryRemove(member.Address, out _);
 
     /// <summary>
     /// Does nothing, because this transport delivers each message independently and has no connections to break.
     /// </summary>
-    void INetwork.Break(Member one, Member other)
+    void ISimulatedNetwork.BreakConnections(Member first, Member other)
     {
     }
 
-    internal void Count(Member member, PeerOperation operation) =>
-        _calls.AddOrUpdate((member.Address, operation), 1, static (_, count) => count + 1);
+    internal void CountRequest(Member member, PeerOperation operation) =>
+        _requestCounts.AddOrUpdate((member.Address, operation), 1, static (_, count) => count + 1);
 
-    internal InProcessLink LinkBetween(Member? from, Member? to)
+    internal InProcessLinkState GetLinkState(Member? from, Member? to)
     {
-        InProcessLink toAll = to is null ? InProcessLink.Up : _links.GetValueOrDefault((null, to.Address));
-        return toAll is InProcessLink.Up && from is not null && to is not null
+        InProcessLinkState fromAnySender = to is null ? InProcessLinkState.Up : _links.GetValueOrDefault((null, to.Address));
+        return fromAnySender is InProcessLinkState.Up && from is not null && to is not null
             ? _links.GetValueOrDefault((from.Address, to.Address))
-            : toAll;
+            : fromAnySender;
     }
 
     /// <summary>
     /// Returns whether the links between two members are up in both directions, so that a ping would succeed. Message
     /// delays are ignored, because they do not apply to pings.
     /// </summary>
-    internal bool Connects(Member? from, Member to) =>
-        LinkBetween(from, to) is InProcessLink.Up && LinkBetween(to, from) is InProcessLink.Up;
+    internal bool IsReachable(Member? from, Member to) =>
+        GetLinkState(from, to) is InProcessLinkState.Up && GetLinkState(to, from) is InProcessLinkState.Up;
 
-    internal IPeerHandler? HandlerAt(Member member) => _handlers.GetValueOrDefault(member.Address);
+    internal IPeerHandler? GetHandler(Member member) => _handlers.GetValueOrDefault(member.Address);
 
     /// <summary>
     /// Simulates the transmission of one message: waits for the configured latency, and for as long as the link holds
     /// messages. The task never completes if the link drops the message.
     /// </summary>
-    internal async Task CarryAsync(Member? from, Member? to)
+    internal async Task TransmitAsync(Member? from, Member? to)
     {
         if (Latency is { } latency)
         {
             await Task.Delay(latency(), time);
         }
 
-        if (DelayOf(from) + DelayOf(to) is { Ticks: > 0 } delay) await Task.Delay(delay, time);
-        while (LinkBetween(from, to) is var link && link is InProcessLink.Silent or InProcessLink.Held)
+        if (GetDelay(from) + GetDelay(to) is { Ticks: > 0 } delay) await Task.Delay(delay, time);
+        while (GetLinkState(from, to) is var link && link is InProcessLinkState.Silent or InProcessLinkState.Held)
         {
-            await (link is InProcessLink.Held ? _linksChanged.Task : new TaskCompletionSource().Task);
+            await (link is InProcessLinkState.Held ? _linksChanged.Task : new TaskCompletionSource().Task);
         }
     }
 
-    private TimeSpan DelayOf(Member? member) => member is null ? default : Delays.GetValueOrDefault(member.Address);
+    private TimeSpan GetDelay(Member? member) => member is null ? default : Delays.GetValueOrDefault(member.Address);
 
-    private void Set((HostPort? From, HostPort To) way, InProcessLink link)
+    private void SetLink((HostPort? CreateSender, HostPort To) route, InProcessLinkState link)
     {
-        _links[way] = link;
+        _links[route] = link;
         var next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Interlocked.Exchange(ref _linksChanged, next).SetResult();
     }

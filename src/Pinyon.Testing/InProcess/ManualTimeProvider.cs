@@ -48,7 +48,7 @@ internal sealed class ManualTimeProvider : TimeProvider
     }
 
     /// <summary>The virtual time until the next timer is due, or null if no timer is scheduled.</summary>
-    public TimeSpan? UntilNext
+    public TimeSpan? TimeUntilNextTimer
     {
         get
         {
@@ -90,13 +90,13 @@ internal sealed class ManualTimeProvider : TimeProvider
     }
 
     /// <summary>
-    /// Advances the clock by <paramref name="span"/>, and fires each timer that becomes due at its own due time.
+    /// Advances the clock by <paramref name="duration"/>, and fires each timer that becomes due at its own due time.
     /// </summary>
-    public void Advance(TimeSpan span)
+    public void Advance(TimeSpan duration)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(span, TimeSpan.Zero);
-        TimeSpan target = Elapsed + span;
-        while (TakeNext(target) is { } timer)
+        ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.Zero);
+        TimeSpan target = Elapsed + duration;
+        while (DequeueDueTimer(target) is { } timer)
         {
             timer.Fire();
         }
@@ -111,12 +111,12 @@ internal sealed class ManualTimeProvider : TimeProvider
     /// <returns>False if no timer is scheduled.</returns>
     public bool AdvanceToNext()
     {
-        ManualTimer? timer = TakeNext(TimeSpan.MaxValue);
+        ManualTimer? timer = DequeueDueTimer(TimeSpan.MaxValue);
         timer?.Fire();
         return timer is not null;
     }
 
-    internal void Set(ManualTimer timer, TimeSpan dueTime, TimeSpan period)
+    internal void Schedule(ManualTimer timer, TimeSpan dueTime, TimeSpan period)
     {
         lock (_lock)
         {
@@ -139,11 +139,11 @@ internal sealed class ManualTimeProvider : TimeProvider
 
     private void RemoveLocked(ManualTimer timer)
     {
-        _pending -= timer.IsSet ? 1 : 0;
-        timer.Sequence = ManualTimer.NotSet;
+        _pending -= timer.IsScheduled ? 1 : 0;
+        timer.Sequence = ManualTimer.NotScheduled;
     }
 
-    private ManualTimer? TakeNext(TimeSpan target)
+    private ManualTimer? DequeueDueTimer(TimeSpan target)
     {
         lock (_lock)
         {

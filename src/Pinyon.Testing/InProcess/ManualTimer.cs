@@ -7,7 +7,7 @@ namespace Pinyon.Testing.InProcess;
 internal sealed class ManualTimer(ManualTimeProvider owner, TimerCallback callback, object? state) : ITimer
 {
     /// <summary>The value of <see cref="Sequence"/> while the timer is not scheduled.</summary>
-    internal const long NotSet = 0;
+    internal const long NotScheduled = 0;
 
     internal TimeSpan Period { get; set; }
 
@@ -17,11 +17,11 @@ internal sealed class ManualTimer(ManualTimeProvider owner, TimerCallback callba
     /// </summary>
     internal long Sequence { get; set; }
 
-    internal bool IsSet => Sequence != NotSet;
+    internal bool IsScheduled => Sequence != NotScheduled;
 
     public bool Change(TimeSpan dueTime, TimeSpan period)
     {
-        owner.Set(this, dueTime, period);
+        owner.Schedule(this, dueTime, period);
         return true;
     }
 

@@ -8,17 +8,17 @@ namespace Pinyon.Testing.InProcess;
 /// While the node is frozen, time passes but its timers do not fire. When the node resumes, each timer that became due
 /// fires once, as in a process that was suspended and resumed.
 /// </remarks>
-/// <param name="world">The virtual clock that all nodes share.</param>
-/// <param name="ahead">
+/// <param name="sharedClock">The virtual clock that all nodes share.</param>
+/// <param name="skew">
 /// The offset of this node's wall clock from the shared clock. A negative offset puts the node's clock behind.
 /// </param>
-internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead = default) : TimeProvider
+internal sealed class NodeTimeProvider(ManualTimeProvider sharedClock, TimeSpan skew = default) : TimeProvider
 {
-    private readonly List<Action> _due = [];
-    private TimeSpan _ahead = ahead;
+    private readonly List<Action> _deferredCallbacks = [];
+    private TimeSpan _skew = skew;
     private TaskCompletionSource? _thawed;
 
-    public override long TimestampFrequency => world.TimestampFrequency;
+    public override long TimestampFrequency => sharedClock.TimestampFrequency;
 
     public bool IsFrozen => _thawed is not null;
 
@@ -28,21 +28,21 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
     /// </summary>
     public long ThawedAt { get; private set; } = long.MinValue;
 
-    public override DateTimeOffset GetUtcNow() => world.GetUtcNow() + _ahead;
+    public override DateTimeOffset GetUtcNow() => sharedClock.GetUtcNow() + _skew;
 
-    public override long GetTimestamp() => world.GetTimestamp();
+    public override long GetTimestamp() => sharedClock.GetTimestamp();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
         Action fire = () => callback(state);
-        return new HeldTimer(world.CreateTimer(_ => FireOrHold(fire), state: null, dueTime, period), fire, _due);
+        return new DeferrableTimer(sharedClock.CreateTimer(_ => FireOrDefer(fire), state: null, dueTime, period), fire, _deferredCallbacks);
     }
 
     /// <summary>
     /// Shifts the node's wall clock by <paramref name="time"/>, which may be negative. Timestamps and timers are not
     /// affected.
     /// </summary>
-    public void Jump(TimeSpan time) => _ahead += time;
+    public void ShiftWallClock(TimeSpan time) => _skew += time;
 
     public void Freeze() => _thawed ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -50,9 +50,9 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
     {
         TaskCompletionSource? thawed = _thawed;
         _thawed = null;
-        ThawedAt = world.GetTimestamp();
+        ThawedAt = sharedClock.GetTimestamp();
         // Dequeue one callback at a time, because a callback may dispose other timers that are due.
-        while (TakeDue() is { } fire) fire();
+        while (DequeueDeferred() is { } fire) fire();
         thawed?.SetResult();
     }
 
@@ -61,7 +61,7 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
     /// </summary>
     public Task WhenRunningAsync() => _thawed?.Task ?? Task.CompletedTask;
 
-    private void FireOrHold(Action fire)
+    private void FireOrDefer(Action fire)
     {
         if (!IsFrozen)
         {
@@ -69,18 +69,18 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
             return;
         }
 
-        lock (_due)
+        lock (_deferredCallbacks)
         {
-            if (!_due.Contains(fire)) _due.Add(fire);
+            if (!_deferredCallbacks.Contains(fire)) _deferredCallbacks.Add(fire);
         }
     }
 
-    private Action? TakeDue()
+    private Action? DequeueDeferred()
     {
-        lock (_due)
+        lock (_deferredCallbacks)
         {
-            if (_due is not [var first, ..]) return null;
-            _due.RemoveAt(0);
+            if (_deferredCallbacks is not [var first, ..]) return null;
+            _deferredCallbacks.RemoveAt(0);
             return first;
         }
     }
@@ -88,19 +88,19 @@ internal sealed class NodeTimeProvider(ManualTimeProvider world, TimeSpan ahead 
     /// <summary>
     /// Wraps a timer so that disposing it also cancels a callback that was deferred while the node was frozen.
     /// </summary>
-    private sealed class HeldTimer(ITimer inner, Action fire, List<Action> due) : ITimer
+    private sealed class DeferrableTimer(ITimer inner, Action fire, List<Action> deferredCallbacks) : ITimer
     {
         public bool Change(TimeSpan dueTime, TimeSpan period) => inner.Change(dueTime, period);
 
         public void Dispose()
         {
-            lock (due) due.Remove(fire);
+            lock (deferredCallbacks) deferredCallbacks.Remove(fire);
             inner.Dispose();
         }
 
         public ValueTask DisposeAsync()
         {
-            lock (due) due.Remove(fire);
+            lock (deferredCallbacks) deferredCallbacks.Remove(fire);
             return inner.DisposeAsync();
         }
     }

@@ -14,18 +14,18 @@ internal sealed class BlockingCall : SynchronizationContext
     /// How long a thread-pool thread blocks before the pool's minimum size is raised. A request that takes longer may
     /// be waiting for a timer or a socket, which needs a free pool thread.
     /// </summary>
-    private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan SpareThreadDelay = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
     /// Extra time added to the timeout, so that the request's own deadline expires first and produces a more specific
     /// error.
     /// </summary>
-    private static readonly TimeSpan Margin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TimeoutMargin = TimeSpan.FromSeconds(1);
 
     // Uses the system clock, not an injected one, because it measures how long a real thread is blocked.
-    private readonly long _began = TimeProvider.System.GetTimestamp();
+    private readonly long _startTimestamp = TimeProvider.System.GetTimestamp();
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _posted = new();
-    private bool _isOver;
+    private bool _isCompleted;
 
     private BlockingCall()
     {
@@ -48,7 +48,7 @@ internal sealed class BlockingCall : SynchronizationContext
     {
         lock (_posted)
         {
-            if (_isOver) base.Post(d, state);
+            if (_isCompleted) base.Post(d, state);
             else _posted.Enqueue((d, state));
             Monitor.Pulse(_posted);
         }
@@ -58,15 +58,15 @@ internal sealed class BlockingCall : SynchronizationContext
         Func<CancellationToken, TTask> request, TimeSpan timeout, CancellationToken cancellationToken)
         where TTask : Task
     {
-        var leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         SynchronizationContext? outer = Current;
         var call = new BlockingCall();
         SetSynchronizationContext(call);
         try
         {
-            TTask task = request(leaving.Token);
-            if (task.IsCompleted || call.Wait(task, timeout + Margin)) return task;
-            leaving.Cancel();
+            TTask task = request(cancellation.Token);
+            if (task.IsCompleted || call.Wait(task, timeout + TimeoutMargin)) return task;
+            cancellation.Cancel();
             throw new CacheException(
                 CacheFailure.TimedOut,
                 "A synchronous cache call timed out. If the thread pool has reached its maximum size, raise the "
@@ -75,37 +75,37 @@ internal sealed class BlockingCall : SynchronizationContext
         finally
         {
             SetSynchronizationContext(outer);
-            call.End();
-            leaving.Dispose();
+            call.Detach();
+            cancellation.Dispose();
         }
     }
 
-    private bool Wait(Task task, TimeSpan limit)
+    private bool Wait(Task task, TimeSpan timeout)
     {
         // The continuation is posted to this context, which wakes this thread if the task completes on another thread.
         // It also observes an exception that occurs after the timeout.
         task.GetAwaiter().UnsafeOnCompleted(() => _ = task.Exception);
-        if (RunPosted(task, ShortWait)) return true;
+        if (RunPosted(task, SpareThreadDelay)) return true;
 
         using SpareThread? spare = Thread.CurrentThread.IsThreadPoolThread ? new SpareThread() : null;
-        return RunPosted(task, limit);
+        return RunPosted(task, timeout);
     }
 
-    private bool RunPosted(Task task, TimeSpan limit)
+    private bool RunPosted(Task task, TimeSpan timeout)
     {
-        while (!task.IsCompleted && Take(limit) is { } next) next.Callback(next.State);
+        while (!task.IsCompleted && DequeueCallback(timeout) is { } next) next.Callback(next.State);
         return task.IsCompleted;
     }
 
-    private (SendOrPostCallback Callback, object? State)? Take(TimeSpan limit)
+    private (SendOrPostCallback Callback, object? State)? DequeueCallback(TimeSpan timeout)
     {
         lock (_posted)
         {
             while (_posted.Count == 0)
             {
-                double left = (limit - TimeProvider.System.GetElapsedTime(_began)).TotalMilliseconds;
-                if (left <= 0) return null;
-                Monitor.Wait(_posted, (int)Math.Min(Math.Ceiling(left), int.MaxValue));
+                double remaining = (timeout - TimeProvider.System.GetElapsedTime(_startTimestamp)).TotalMilliseconds;
+                if (remaining <= 0) return null;
+                Monitor.Wait(_posted, (int)Math.Min(Math.Ceiling(remaining), int.MaxValue));
             }
 
             return _posted.Dequeue();
@@ -116,11 +116,11 @@ internal sealed class BlockingCall : SynchronizationContext
     /// Stops queuing continuations for the caller's thread. Pending and future continuations of background work that
     /// the request started run on the thread pool.
     /// </summary>
-    private void End()
+    private void Detach()
     {
         lock (_posted)
         {
-            _isOver = true;
+            _isCompleted = true;
             while (_posted.TryDequeue(out var next)) base.Post(next.Callback, next.State);
         }
     }

@@ -10,26 +10,26 @@ namespace Pinyon.Blocking;
 internal sealed class SpareThread : IDisposable
 {
     /// <summary>The maximum number of threads by which the thread pool's minimum is raised.</summary>
-    public const int Most = 512;
+    public const int MaxSpareThreads = 512;
 
-    private static readonly Lock Changing = new();
+    private static readonly Lock AdjustmentLock = new();
     private static int _blocked;
-    private static int _ofApplication;
-    private static int _lastSet;
+    private static int _applicationMinimum;
+    private static int _lastSetMinimum;
 
-    public SpareThread() => Change(1);
+    public SpareThread() => Adjust(1);
 
-    public void Dispose() => Change(-1);
+    public void Dispose() => Adjust(-1);
 
-    private static void Change(int blocked)
+    private static void Adjust(int delta)
     {
-        lock (Changing)
+        lock (AdjustmentLock)
         {
             ThreadPool.GetMinThreads(out int minimum, out int completionPorts);
-            if (minimum != _lastSet) _ofApplication = minimum;
-            _blocked += blocked;
-            int wanted = _ofApplication + Math.Min(_blocked, Most);
-            _lastSet = ThreadPool.SetMinThreads(wanted, completionPorts) ? wanted : minimum;
+            if (minimum != _lastSetMinimum) _applicationMinimum = minimum;
+            _blocked += delta;
+            int wanted = _applicationMinimum + Math.Min(_blocked, MaxSpareThreads);
+            _lastSetMinimum = ThreadPool.SetMinThreads(wanted, completionPorts) ? wanted : minimum;
         }
     }
 }

@@ -24,11 +24,11 @@ internal sealed class ClusterView
     /// <summary>
     /// The maximum number of fallback nodes that are tried, in order, when a slot's owner is unreachable.
     /// </summary>
-    public const int MostStandIns = 3;
+    public const int MaxFallbackNodes = 3;
 
     private readonly MembershipSnapshot _owners;
     private readonly ImmutableArray<MemberLink?> _links;
-    private readonly int _self;
+    private readonly int _selfIndex;
 
     /// <summary>Creates a view from a slot table and the links to the other members.</summary>
     /// <param name="self">This node. If the membership no longer lists this node, no slots are assigned to it.</param>
@@ -36,23 +36,23 @@ internal sealed class ClusterView
     /// <param name="links">
     /// One link for each member of the slot table, in the table's order. The entry for this node is null.
     /// </param>
-    /// <param name="guests">The links to the lite members, which own no slots.</param>
+    /// <param name="liteMemberLinks">The links to the lite members, which own no slots.</param>
     /// <param name="states">The state of each slot on this node.</param>
     public ClusterView(
         Member self,
         SlotTable slots,
         ImmutableArray<MemberLink?> links,
-        ImmutableArray<MemberLink> guests,
+        ImmutableArray<MemberLink> liteMemberLinks,
         SlotStates states)
     {
         _owners = slots.Members;
         _links = links;
-        _self = _owners.IndexOf(self.Name);
+        _selfIndex = _owners.IndexOf(self.Name);
         Self = self;
         Slots = slots;
         States = states;
-        Guests = guests;
-        Links = [.. links.OfType<MemberLink>(), .. guests];
+        LiteMemberLinks = liteMemberLinks;
+        Links = [.. links.OfType<MemberLink>(), .. liteMemberLinks];
     }
 
     public Member Self { get; }
@@ -68,13 +68,13 @@ internal sealed class ClusterView
     /// Delays serving another member's slot until membership has had time to converge. Null if the member list is
     /// static.
     /// </summary>
-    public NewsWait? News { get; init; }
+    public ConvergenceDelay? ConvergenceDelay { get; init; }
 
     /// <summary>
     /// The ring checksum, a hash of the slot table. Members with the same checksum agree on the assigned owner of every
     /// slot.
     /// </summary>
-    public ulong Ring => Slots.Fingerprint;
+    public ulong RingChecksum => Slots.RingChecksum;
 
     /// <summary>The members that own slots, sorted by name. Lite members are not included.</summary>
     public ImmutableArray<Member> Members => _owners.Members;
@@ -83,29 +83,29 @@ internal sealed class ClusterView
     public ImmutableArray<MemberLink> Links { get; }
 
     /// <summary>The links to the lite members, which own no slots but may have near-cache entries.</summary>
-    public ImmutableArray<MemberLink> Guests { get; }
+    public ImmutableArray<MemberLink> LiteMemberLinks { get; }
 
     /// <summary>The slots that this node currently serves, and for which it has all entries.</summary>
-    public SlotSet Mine => States.In(SlotState.Held);
+    public SlotSet ServedSlots => States.GetSlots(SlotState.Serving);
 
     /// <summary>
     /// The slots that the slot table assigns to this node. Some of them may not have been imported yet.
     /// </summary>
-    public SlotSet Owned => Slots.At(_self, rank: 0);
+    public SlotSet AssignedSlots => Slots.SlotsAtRank(_selfIndex, rank: 0);
 
     /// <summary>Returns the number of links that are in the given state.</summary>
-    public int Count(LinkState state) => Links.Count(link => link.State == state);
+    public int CountLinks(LinkState state) => Links.Count(link => link.State == state);
 
     /// <summary>
     /// Returns true if this node currently serves the slot, which implies that it has all of the slot's entries.
     /// </summary>
-    public bool IsMine(int slot) => States.IsHeld(slot);
+    public bool IsServing(int slot) => States.IsServing(slot);
 
     /// <summary>
     /// Returns true if this node's entries for the slot may be incomplete or stale, because this node is not the slot's
     /// current owner or because the assigned owner is unreachable.
     /// </summary>
-    public bool IsInPlaceOfOwner(int slot) => !IsMine(slot) || LinkToOwner(slot) is { State: LinkState.Down };
+    public bool IsServingAsFallback(int slot) => !IsServing(slot) || GetOwnerLink(slot) is { State: LinkState.Down };
 
     /// <summary>
     /// Returns true if a request for the slot must be redirected to another member instead of being served here. Every
@@ -119,35 +119,35 @@ internal sealed class ClusterView
     /// <param name="moved">
     /// The <c>moved</c> reply, which names the member to contact. Set only if the method returns true.
     /// </param>
-    public bool IsMoved(int slot, in PeerHeader header, out PeerResult moved)
+    public bool ShouldRedirect(int slot, in PeerHeader header, out PeerResult moved)
     {
-        bool isMoved = !IsMine(slot) && !AcceptsAsFallback(slot, header) && !AcceptsAsLastHop(slot, header);
-        moved = isMoved ? MovedOf(slot, header) : default;
-        return isMoved;
+        bool shouldRedirect = !IsServing(slot) && !AcceptsAsFallback(slot, header) && !AcceptsAsLastHop(slot, header);
+        moved = shouldRedirect ? CreateRedirect(slot, header) : default;
+        return shouldRedirect;
     }
 
     /// <summary>Returns the member to which the slot table assigns the slot.</summary>
-    public Member OwnerOf(int slot) => Members[Slots.OwnerOf(slot)];
+    public Member GetAssignedOwner(int slot) => Members[Slots.OwnerOf(slot)];
 
     /// <summary>Returns true if the slot table assigns the slot to this node.</summary>
-    public bool IsOwner(int slot) => Slots.OwnerOf(slot) == _self;
+    public bool IsAssignedOwner(int slot) => Slots.OwnerOf(slot) == _selfIndex;
 
     /// <summary>Returns the slots that the slot table assigns to the member behind <paramref name="link"/>.</summary>
-    public SlotSet OwnedBy(MemberLink link) => Slots.At(_links.IndexOf(link), rank: 0);
+    public SlotSet GetSlotsAssignedTo(MemberLink link) => Slots.SlotsAtRank(_links.IndexOf(link), rank: 0);
 
     /// <summary>The slots whose assigned owners are unreachable.</summary>
-    public SlotSet Lost => Links
+    public SlotSet SlotsWithOwnerDown => Links
         .Where(link => link.State is LinkState.Down)
-        .Aggregate(SlotSet.Empty, (lost, link) => lost | OwnedBy(link));
+        .Aggregate(SlotSet.Empty, (lost, link) => lost | GetSlotsAssignedTo(link));
 
     /// <summary>
     /// Returns the member that currently serves the slot, as far as this node knows. During a migration it differs from
     /// the assigned owner.
     /// </summary>
-    public Member HolderOf(int slot) => IsMine(slot) ? Self : States.HolderOf(slot) ?? OwnerOf(slot);
+    public Member GetCurrentOwner(int slot) => IsServing(slot) ? Self : States.FindCurrentOwner(slot) ?? GetAssignedOwner(slot);
 
     /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
-    public MemberLink? LinkToOwner(int slot) => _links[Slots.OwnerOf(slot)];
+    public MemberLink? GetOwnerLink(int slot) => _links[Slots.OwnerOf(slot)];
 
     /// <summary>
     /// Chooses the member to which a request for the slot is sent: the current owner or, if that member is unreachable,
@@ -159,24 +159,24 @@ internal sealed class ClusterView
     /// The fallback node's rank in the preference list, or 0 if the owner is chosen. The owner is also chosen when all
     /// fallback nodes are unreachable.
     /// </returns>
-    public int RankToAsk(int slot, out MemberLink? link)
+    public int ChooseTarget(int slot, out MemberLink? link)
     {
         link = null;
-        if (IsMine(slot)) return 0;
-        MemberLink? holder = States.HolderOf(slot) is { } known ? Find(known.Name) : LinkToOwner(slot);
-        if (holder is { State: LinkState.Down } && LinkToOwner(slot) is { CanTake: true } owner) holder = owner;
+        if (IsServing(slot)) return 0;
+        MemberLink? currentOwner = States.FindCurrentOwner(slot) is { } known ? FindLink(known.Name) : GetOwnerLink(slot);
+        if (currentOwner is { State: LinkState.Down } && GetOwnerLink(slot) is { CanAcceptSlots: true } owner) currentOwner = owner;
         // If the slot is assigned to this node and its current owner is unreachable, this node is about to take the
         // slot over.
-        bool isAwaited = IsOwner(slot) && holder is { State: LinkState.Down };
-        link = isAwaited ? null : holder;
+        bool isTakingOver = IsAssignedOwner(slot) && currentOwner is { State: LinkState.Down };
+        link = isTakingOver ? null : currentOwner;
         if (link is not { State: LinkState.Down }) return 0;
-        for (int rank = 1; rank <= MostStandIns && rank < Members.Length; rank++)
+        for (int rank = 1; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
         {
-            link = LinkAt(slot, rank);
+            link = GetLinkAtRank(slot, rank);
             if (link is not { State: LinkState.Down }) return rank;
         }
 
-        link = holder;
+        link = currentOwner;
         return 0;
     }
 
@@ -184,17 +184,17 @@ internal sealed class ClusterView
     /// Returns the link to the member at <paramref name="rank"/> in the slot's preference list, or null if that member
     /// is this node.
     /// </summary>
-    public MemberLink? LinkAt(int slot, int rank) => _links[Slots.MemberAt(slot, rank)];
+    public MemberLink? GetLinkAtRank(int slot, int rank) => _links[Slots.MemberAt(slot, rank)];
 
     /// <summary>
     /// Returns the links to the members that precede this node in the slot's preference list, at most
     /// <paramref name="rank"/> of them.
     /// </summary>
-    public IEnumerable<MemberLink> LinksBefore(int slot, int rank = MostStandIns)
+    public IEnumerable<MemberLink> GetPrecedingLinks(int slot, int rank = MaxFallbackNodes)
     {
         for (int before = 0; before < rank && before < Members.Length; before++)
         {
-            if (LinkAt(slot, before) is not { } link) yield break;
+            if (GetLinkAtRank(slot, before) is not { } link) yield break;
             yield return link;
         }
     }
@@ -203,58 +203,58 @@ internal sealed class ClusterView
     /// Returns true if this node is the slot's fallback node at <paramref name="rank"/> of the preference list. Rank 0,
     /// the owner, is never a fallback node.
     /// </summary>
-    public bool StandsIn(int slot, int rank) =>
-        rank is > 0 and <= MostStandIns && _self >= 0 && Slots.MemberAt(slot, rank) == _self;
+    public bool IsFallbackNode(int slot, int rank) =>
+        rank is > 0 and <= MaxFallbackNodes && _selfIndex >= 0 && Slots.MemberAt(slot, rank) == _selfIndex;
 
     /// <summary>
     /// Returns true if this node should store the slot's entries: it serves the slot, is importing it, has just
-    /// migrated it, or is one of its first <paramref name="replicas"/> replicas.
+    /// migrated it, or is one of its first <paramref name="replicaCount"/> replicas.
     /// </summary>
-    public bool Keeps(int slot, int replicas)
+    public bool StoresSlot(int slot, int replicaCount)
     {
-        if (States[slot] is not SlotState.Others || IsOwner(slot)) return true;
-        for (int rank = 1; rank <= replicas && rank < Members.Length; rank++)
+        if (States[slot] is not SlotState.Remote || IsAssignedOwner(slot)) return true;
+        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++)
         {
-            if (Slots.MemberAt(slot, rank) == _self) return true;
+            if (Slots.MemberAt(slot, rank) == _selfIndex) return true;
         }
 
         return false;
     }
 
     /// <summary>
-    /// Returns the slots whose entries this node should store, as owner or as replica. See <see cref="Keeps"/>.
+    /// Returns the slots whose entries this node should store, as owner or as replica. See <see cref="StoresSlot"/>.
     /// </summary>
-    public SlotSet Kept(int replicas) => (SlotSet.All - States.In(SlotState.Others)) | Owned | Replicated(replicas);
+    public SlotSet GetStoredSlots(int replicaCount) => (SlotSet.All - States.GetSlots(SlotState.Remote)) | AssignedSlots | GetReplicaSlots(replicaCount);
 
     /// <summary>
-    /// Returns the slots for which this node is a replica, given a replica count of <paramref name="replicas"/>.
+    /// Returns the slots for which this node is a replica, given a replica count of <paramref name="replicaCount"/>.
     /// </summary>
-    public SlotSet Replicated(int replicas)
+    public SlotSet GetReplicaSlots(int replicaCount)
     {
-        SlotSet kept = SlotSet.Empty;
-        for (int rank = 1; rank <= replicas && rank < Members.Length; rank++) kept |= Slots.At(_self, rank);
-        return kept;
+        SlotSet stored = SlotSet.Empty;
+        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++) stored |= Slots.SlotsAtRank(_selfIndex, rank);
+        return stored;
     }
 
     /// <summary>
     /// Returns true if a leaving member precedes this node in the slot's preference list, and may therefore be
     /// migrating the slot to this node.
     /// </summary>
-    public bool IsBroughtBack(int slot) => Follows(slot, static link => link.IsLeaving);
+    public bool MayImportFromLeavingMember(int slot) => AnyPrecedingLink(slot, static link => link.IsLeaving);
 
     /// <summary>
     /// Returns <paramref name="slots"/> without the slots that a leaving member may be migrating to this node.
     /// </summary>
-    public SlotSet NotBroughtBack(SlotSet slots) =>
-        Links.Any(static link => link.IsLeaving) ? slots.Where(slot => !IsBroughtBack(slot)) : slots;
+    public SlotSet ExceptImportsFromLeavingMembers(SlotSet slots) =>
+        Links.Any(static link => link.IsLeaving) ? slots.Where(slot => !MayImportFromLeavingMember(slot)) : slots;
 
     /// <summary>
     /// Returns true if any member that precedes this node in the slot's preference list satisfies
     /// <paramref name="condition"/>. Does not allocate, because a view change calls it for thousands of slots.
     /// </summary>
-    public bool Follows(int slot, Func<MemberLink, bool> condition)
+    public bool AnyPrecedingLink(int slot, Func<MemberLink, bool> condition)
     {
-        for (int rank = 0; rank < MostStandIns && rank < Members.Length && LinkAt(slot, rank) is { } link; rank++)
+        for (int rank = 0; rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { } link; rank++)
         {
             if (condition(link)) return true;
         }
@@ -266,7 +266,7 @@ internal sealed class ClusterView
     /// Returns the links to the first <paramref name="count"/> members of the slot's preference list, skipping this
     /// node. These members receive the writes that this node replicates.
     /// </summary>
-    public List<MemberLink> OthersOf(int slot, int count)
+    public List<MemberLink> GetReplicaLinks(int slot, int count)
     {
         List<MemberLink> others = [];
         for (int rank = 0; others.Count < count && rank < Members.Length; rank++)
@@ -279,44 +279,44 @@ internal sealed class ClusterView
 
     /// <summary>
     /// Returns the slots whose writes this node would replicate to the member behind <paramref name="link"/>, given
-    /// <paramref name="count"/> replicas. This is the inverse of <see cref="OthersOf"/>.
+    /// <paramref name="count"/> replicas. This is the inverse of <see cref="GetReplicaLinks"/>.
     /// </summary>
-    public SlotSet KeptBy(MemberLink link, int count)
+    public SlotSet GetSlotsReplicatedTo(MemberLink link, int count)
     {
         // The member is a replication target if it is among the first `count` ranks. This node is skipped in the
         // preference list, so where this node is among those ranks, the member at rank `count` is a target too.
         int member = _links.IndexOf(link);
-        SlotSet kept = SlotSet.Empty;
+        SlotSet stored = SlotSet.Empty;
         SlotSet own = SlotSet.Empty;
         for (int rank = 0; rank < count && rank < Members.Length; rank++)
         {
-            kept |= Slots.At(member, rank);
-            own |= Slots.At(_self, rank);
+            stored |= Slots.SlotsAtRank(member, rank);
+            own |= Slots.SlotsAtRank(_selfIndex, rank);
         }
 
-        return kept | (own & Slots.At(member, count));
+        return stored | (own & Slots.SlotsAtRank(member, count));
     }
 
     /// <summary>
     /// Returns the link to the member with the given name, or null if the name is unknown or is this node's own.
     /// </summary>
-    public MemberLink? Find(string name)
+    public MemberLink? FindLink(string name)
     {
-        int number = _owners.IndexOf(name);
-        return number >= 0 ? _links[number] : Guests.FirstOrDefault(link => link.Member.Name == name);
+        int index = _owners.IndexOf(name);
+        return index >= 0 ? _links[index] : LiteMemberLinks.FirstOrDefault(link => link.Member.Name == name);
     }
 
     /// <summary>
     /// Returns the link to <paramref name="member"/> if this view knows the member under the same name and address.
     /// Returns null otherwise, and for this node itself.
     /// </summary>
-    public MemberLink? Find(Member member) =>
-        Find(member.Name) is { } link && link.Member.Address == member.Address ? link : null;
+    public MemberLink? FindLink(Member member) =>
+        FindLink(member.Name) is { } link && link.Member.Address == member.Address ? link : null;
 
     /// <summary>
     /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
     /// </summary>
-    public ClusterView With(SlotStates states) => new(Self, Slots, _links, Guests, states) { News = News };
+    public ClusterView With(SlotStates states) => new(Self, Slots, _links, LiteMemberLinks, states) { ConvergenceDelay = ConvergenceDelay };
 
     /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
     /// <remarks>
@@ -327,77 +327,77 @@ internal sealed class ClusterView
     /// </remarks>
     /// <param name="slots">The slot table of the next view.</param>
     /// <param name="self">This node's index in the next slot table, or a negative number if it owns no slots.</param>
-    /// <param name="replicas">The highest replica count of any group.</param>
-    public SlotStates Follow(SlotTable slots, int self, int replicas)
+    /// <param name="replicaCount">The highest replica count of any group.</param>
+    public SlotStates ComputeNextStates(SlotTable slots, int self, int replicaCount)
     {
         SlotSet displaced = SlotSet.Empty;
-        SlotSet upToRank = slots.At(self, rank: 0);
-        for (int rank = 1; self >= 0 && rank <= replicas; rank++)
+        SlotSet upToRank = slots.SlotsAtRank(self, rank: 0);
+        for (int rank = 1; self >= 0 && rank <= replicaCount; rank++)
         {
-            upToRank |= slots.At(self, rank);
-            displaced |= Slots.At(_self, rank) - upToRank;
+            upToRank |= slots.SlotsAtRank(self, rank);
+            displaced |= Slots.SlotsAtRank(_selfIndex, rank) - upToRank;
         }
 
-        SlotSet stoodIn = (Lost & States.In(SlotState.Others)).Where(IsNext);
-        return States.Follow(slots, self, displaced)
-            .With(stoodIn.Where(slot => IsAnyAliveBefore(self, slots, slot)), SlotState.Held)
-            .WithPartOf(stoodIn);
+        SlotSet servedAsFallback = (SlotsWithOwnerDown & States.GetSlots(SlotState.Remote)).Where(IsFirstReachable);
+        return States.WithSlotTable(slots, self, displaced)
+            .With(servedAsFallback.Where(slot => IsAnyAliveBefore(self, slots, slot)), SlotState.Serving)
+            .WithPartlyImported(servedAsFallback);
     }
 
     /// <summary>
     /// Returns true if this node is the first reachable member in the slot's preference list: either it is the assigned
     /// owner, or all members before it are down.
     /// </summary>
-    public bool IsNext(int slot)
+    public bool IsFirstReachable(int slot)
     {
         int rank = 0;
-        while (rank < MostStandIns && rank < Members.Length && LinkAt(slot, rank) is { State: LinkState.Down }) rank++;
-        return rank < Members.Length && Slots.MemberAt(slot, rank) == _self;
+        while (rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { State: LinkState.Down }) rank++;
+        return rank < Members.Length && Slots.MemberAt(slot, rank) == _selfIndex;
     }
 
     // Builds the `moved` reply that redirects a caller. A caller that has already tried another member is sent to the
     // fallback node if this node sees the owner as down. The caller may have a different member list, and could not
     // find that fallback node by itself.
-    private PeerResult MovedOf(int slot, in PeerHeader header)
+    private PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
-        if (header is { StandIn: 0, Final: false }) return new PeerResult(PeerStatus.Moved, Owner: HolderOf(slot));
-        if (RankOfLaterHolder(slot, header) is > 0 and var later)
+        if (header is { FallbackRank: 0, IsFinal: false }) return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot));
+        if (GetSuccessorFallbackRank(slot, header) is > 0 and var later)
         {
-            uint flags = (uint)later | PeerResult.FinalStandIn;
-            return new PeerResult(PeerStatus.Moved, Flags: flags, Owner: HolderOf(slot));
+            uint flags = (uint)later | PeerResult.FinalFallbackFlag;
+            return new PeerResult(PeerStatus.Moved, Flags: flags, Owner: GetCurrentOwner(slot));
         }
 
-        int rank = RankToAsk(slot, out MemberLink? link);
+        int rank = ChooseTarget(slot, out MemberLink? link);
         // The caller failed over from an unreachable member. That may be the member named here, so ping it.
-        if (header.StandIn > 0) _ = link?.AnswersAsync();
-        Member next = link?.Member ?? (rank > 0 ? Self : HolderOf(slot));
+        if (header.FallbackRank > 0) _ = link?.ProbeAsync();
+        Member next = link?.Member ?? (rank > 0 ? Self : GetCurrentOwner(slot));
         return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
     }
 
     // Returns the rank of the later fallback node to which this node, a leaving fallback node, has migrated the slot.
     // That member has the newer writes. Returns 0 if there was no such migration.
-    private int RankOfLaterHolder(int slot, in PeerHeader header)
+    private int GetSuccessorFallbackRank(int slot, in PeerHeader header)
     {
-        if (header.StandIn == 0 || States[slot] is not SlotState.Given) return 0;
-        for (int rank = header.StandIn + 1; rank <= MostStandIns && rank < Members.Length; rank++)
+        if (header.FallbackRank == 0 || States[slot] is not SlotState.Migrated) return 0;
+        for (int rank = header.FallbackRank + 1; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
         {
-            if (LinkAt(slot, rank) is { CanTake: true } link && link.Member.Name == HolderOf(slot).Name) return rank;
+            if (GetLinkAtRank(slot, rank) is { CanAcceptSlots: true } link && link.Member.Name == GetCurrentOwner(slot).Name) return rank;
         }
 
         return 0;
     }
 
     private bool AcceptsAsFallback(int slot, in PeerHeader header) =>
-        StandsIn(slot, header.StandIn) && RankOfLaterHolder(slot, header) == 0;
+        IsFallbackNode(slot, header.FallbackRank) && GetSuccessorFallbackRank(slot, header) == 0;
 
     // Returns true if a request that was already redirected once is served here although the slot is remote. It is not
     // served while a leaving member may be migrating the slot, because that member redirects callers to this node
     // before its last writes have arrived. Nor is it served before membership has had time to converge.
     private bool AcceptsAsLastHop(int slot, in PeerHeader header)
     {
-        if (!header.Final || States[slot] is not SlotState.Others) return false;
-        if (Follows(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })) return false;
-        return News?.Defers() is not true;
+        if (!header.IsFinal || States[slot] is not SlotState.Remote) return false;
+        if (AnyPrecedingLink(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })) return false;
+        return ConvergenceDelay?.ShouldDefer() is not true;
     }
 
     private bool IsAnyAliveBefore(int self, SlotTable next, int slot)
@@ -405,9 +405,9 @@ internal sealed class ClusterView
         ImmutableArray<Member> members = next.Members.Members;
         for (int rank = 0; rank < members.Length; rank++)
         {
-            int number = next.MemberAt(slot, rank);
-            if (number == self) return false;
-            if (Find(members[number].Name) is not { State: LinkState.Down }) return true;
+            int index = next.MemberAt(slot, rank);
+            if (index == self) return false;
+            if (FindLink(members[index].Name) is not { State: LinkState.Down }) return true;
         }
 
         return false;
@@ -417,15 +417,15 @@ internal sealed class ClusterView
     /// Returns true if the latest reply of any member carried a ring checksum that differs from this view's. Resets the
     /// recorded checksums, so each reply is reported once.
     /// </summary>
-    public bool TakeOtherRing()
+    public bool TakeRingMismatch()
     {
-        bool isOther = false;
+        bool hasMismatch = false;
         foreach (MemberLink link in Links)
         {
-            ulong ring = link.TakeRing();
-            isOther |= ring != 0 && ring != Ring;
+            ulong ringChecksum = link.TakeRingChecksum();
+            hasMismatch |= ringChecksum != 0 && ringChecksum != RingChecksum;
         }
 
-        return isOther;
+        return hasMismatch;
     }
 }

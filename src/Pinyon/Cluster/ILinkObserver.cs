@@ -12,16 +12,16 @@ internal interface ILinkObserver
     /// <summary>Called when a member replies for the first time, or replies again after it was unreachable.</summary>
     /// <param name="link">The link to the member.</param>
     /// <param name="hello">The member's handshake message, with its run ID, clock and protocol versions.</param>
-    void Opened(MemberLink link, PeerHello hello);
+    void OnLinkOpened(MemberLink link, PeerHello hello);
 
     /// <summary>Called when a member becomes unreachable.</summary>
-    void Down(MemberLink link, PeerException reason);
+    void OnLinkDown(MemberLink link, PeerException reason);
 
     /// <summary>
     /// Called when a member needs a resync, because it missed writes that its hint queue cannot deliver, for example
     /// after the queue overflowed.
     /// </summary>
-    void Behind(MemberLink link)
+    void OnResyncNeeded(MemberLink link)
     {
     }
 
@@ -29,7 +29,7 @@ internal interface ILinkObserver
     /// Called when a member that was unreachable has received all of its hints and has then stayed reachable for a few
     /// seconds.
     /// </summary>
-    void Settled(MemberLink link)
+    void OnMemberRecovered(MemberLink link)
     {
     }
 }

@@ -7,7 +7,7 @@ namespace Pinyon.Cluster;
 internal interface IViewObserver
 {
     /// <summary>Called before the new view is published, while all requests still use the old view.</summary>
-    void Changing(ClusterView before, ClusterView after)
+    void OnViewChanging(ClusterView before, ClusterView after)
     {
     }
 
@@ -15,7 +15,7 @@ internal interface IViewObserver
     /// Called after the new view is published, once all in-flight writes to the slots that this node no longer serves
     /// have finished.
     /// </summary>
-    void Changed(ClusterView before, ClusterView after)
+    void OnViewChanged(ClusterView before, ClusterView after)
     {
     }
 
@@ -23,7 +23,7 @@ internal interface IViewObserver
     /// Called when a member becomes reachable, becomes unreachable or needs a resync. Runs on the thread that detected
     /// the change, and must not block or throw.
     /// </summary>
-    void Noticed(MemberLink link)
+    void OnLinkChanged(MemberLink link)
     {
     }
 
@@ -32,7 +32,7 @@ internal interface IViewObserver
     /// when the member has recovered, and when it goes down again after having been reachable. Runs on the thread that
     /// detected the change, and must not block or throw.
     /// </summary>
-    void Outdated(ClusterView view, MemberLink link)
+    void OnFallbackEntriesStale(ClusterView view, MemberLink link)
     {
     }
 }

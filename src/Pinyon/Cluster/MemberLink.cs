@@ -14,48 +14,48 @@ namespace Pinyon.Cluster;
 /// and the member's reachability. It is closed when the member leaves the cluster. A member that restarts with a new
 /// run ID gets a new link.
 /// </remarks>
-internal sealed class MemberLink : ILeaseHolder, IPeerObserver
+internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 {
     /// <summary>
     /// The maximum number of attempts of one ping. If the connection breaks on every attempt, the member is marked as
     /// down.
     /// </summary>
-    private const int MostBreaks = 3;
+    private const int MaxPingAttempts = 3;
 
     private readonly IPeer _peer;
     private readonly NodeContext _node;
     private readonly ILinkObserver _observer;
-    private readonly LinkPing _ping;
-    private PeerException? _fault;
-    private ulong _lastInstead;
+    private readonly LinkProber _prober;
+    private PeerException? _lastFailure;
+    private ulong _lastFallbackVersion;
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
-    private ulong _ring;
+    private ulong _lastRingChecksum;
     private volatile bool _isClosed;
 
     /// <summary>Creates the link to a member.</summary>
     /// <param name="member">The other member.</param>
     /// <param name="transport">Creates the connections to the member, which are closed with the link.</param>
     /// <param name="granted">The read lease that this node grants to the member.</param>
-    /// <param name="counts">The counters shared by all read leases that this node holds.</param>
+    /// <param name="leaseCounters">The counters shared by all read leases that this node holds.</param>
     /// <param name="node">The shared services of this node.</param>
     /// <param name="observer">Notified when the member becomes reachable or unreachable.</param>
     public MemberLink(
         Member member,
         IPeerTransport transport,
         GrantedLease granted,
-        LeaseCounts counts,
+        ReadLeaseCounters leaseCounters,
         NodeContext node,
         ILinkObserver observer)
     {
         _node = node;
         _observer = observer;
         Member = member;
-        Granted = granted;
-        Held = new HeldLeases(counts);
-        Replicas = new ReplicaQueue(this);
-        Missed = new ReplicaBacklog(this, node.TimeProvider);
-        _ping = new LinkPing(this, node.TimeProvider);
+        GrantedLease = granted;
+        HeldLeases = new HeldLeaseTracker(leaseCounters);
+        ReplicationQueue = new ReplicationQueue(this);
+        Hints = new HintQueue(this, node.TimeProvider);
+        _prober = new LinkProber(this, node.TimeProvider);
         granted.Link = this;
         try
         {
@@ -74,36 +74,36 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// The read lease that this node grants to the member, which allows the member to serve this node's entries from
     /// its near cache.
     /// </summary>
-    public GrantedLease Granted { get; }
+    public GrantedLease GrantedLease { get; }
 
     /// <summary>
     /// The read lease that the member grants to this node, which allows this node to serve the member's entries from
     /// its near cache.
     /// </summary>
-    public HeldLeases Held { get; }
+    public HeldLeaseTracker HeldLeases { get; }
 
     /// <summary>The queue of loaded entries that are waiting to be replicated to the member.</summary>
-    public ReplicaQueue Replicas { get; }
+    public ReplicationQueue ReplicationQueue { get; }
 
     /// <summary>
     /// The hint queue: writes that the member has not received yet, which are retried until it accepts them.
     /// </summary>
-    public ReplicaBacklog Missed { get; }
+    public HintQueue Hints { get; }
 
     /// <summary>The run ID in the member's latest import request, or 0 if the member has not sent one.</summary>
-    public ulong Instance { get; set; }
+    public ulong RunId { get; set; }
 
     /// <summary>
-    /// The set of ownerless slots (<see cref="SlotTake.Unheld"/>) that this node last reported to the member, or null
+    /// The set of ownerless slots (<see cref="ImportRequest.OwnerlessSlots"/>) that this node last reported to the member, or null
     /// if none was reported.
     /// </summary>
-    public SlotSet? ToldUnheld { get; set; }
+    public SlotSet? ReportedOwnerlessSlots { get; set; }
 
     /// <summary>
     /// The number of times that the member has restarted without leaving gracefully, as detected from its import
     /// requests.
     /// </summary>
-    public int Restarts { get; set; }
+    public int RestartCount { get; set; }
 
     /// <summary>
     /// Whether the member is leaving gracefully. A leaving member accepts no more slots, and its disconnection is not
@@ -121,25 +121,25 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// Whether slots and replicas can be sent to the member now: it is not down, is not leaving, and is still in the
     /// cluster.
     /// </summary>
-    public bool CanTake => State is not LinkState.Down && !IsLeaving && !IsClosed;
+    public bool CanAcceptSlots => State is not LinkState.Down && !IsLeaving && !IsClosed;
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
     /// <summary>
     /// Whether the member has ever replied, on this link or on an earlier link that this one replaced.
     /// </summary>
-    public bool HasAnswered { get; private set; }
+    public bool HasReplied { get; private set; }
 
     /// <summary>
     /// Whether the member is down because nothing listens at its address, which means that its process has exited.
     /// </summary>
-    public bool IsGone => State is LinkState.Down && Volatile.Read(ref _fault) is { IsGone: true };
+    public bool HasExited => State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
     /// <summary>
     /// The highest version that this node has written as a fallback for the member, and that the member may not have
     /// received yet. Reset to 0 when the member has recovered.
     /// </summary>
-    public ulong LastInstead => Volatile.Read(ref _lastInstead);
+    public ulong LastFallbackVersion => Volatile.Read(ref _lastFallbackVersion);
 
     /// <summary>
     /// Whether the link has been retired or closed, typically because the member left the cluster. Calls already in
@@ -151,57 +151,57 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// Returns true if <paramref name="member"/> has the same name, address and run ID as this link's member, so that
     /// the link can be reused in the next view.
     /// </summary>
-    public bool Serves(Member member) =>
-        Member.Name == member.Name && Member.Address == member.Address && Member.Instance == member.Instance;
+    public bool Matches(Member member) =>
+        Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId;
 
     /// <summary>
     /// Returns the ring checksum from the member's latest reply and resets it. Returns 0 if no reply has arrived since
     /// the previous call.
     /// </summary>
-    public ulong TakeRing() => Interlocked.Exchange(ref _ring, 0);
+    public ulong TakeRingChecksum() => Interlocked.Exchange(ref _lastRingChecksum, 0);
 
     /// <summary>Pings the member, updates <see cref="State"/>, and returns true if the member is reachable.</summary>
-    public Task<bool> AnswersAsync() => _ping.AskAsync();
+    public Task<bool> ProbeAsync() => _prober.ProbeAsync();
 
     /// <summary>
     /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.
     /// </summary>
-    /// <inheritdoc cref="IPeer.AskAsync"/>
+    /// <inheritdoc cref="IPeer.SendAsync"/>
     public ValueTask<PeerReply> AskAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (State is LinkState.Down) return ValueTask.FromException<PeerReply>(StillDown());
+        if (State is LinkState.Down) return ValueTask.FromException<PeerReply>(CreateDownException());
         _node.Counters.PeerCalls.Add(1);
-        return _node.Meter.WatchesCalls
-            ? AskWatchedAsync(request, timeout, cancellationToken)
-            : _peer.AskAsync(request, timeout, cancellationToken);
+        return _node.Meter.IsMeasuringPeerCalls
+            ? SendInstrumentedAsync(request, timeout, cancellationToken)
+            : _peer.SendAsync(request, timeout, cancellationToken);
     }
 
     PeerHello IPeerObserver.Hello => _node.Hello;
 
-    IEnumerable<PeerFloors> IPeerObserver.Floors => _node.Floors.All;
+    IEnumerable<GroupWatermarks> IPeerObserver.Watermarks => _node.Watermarks.All;
 
-    void IPeerObserver.Cleared(PeerFloors floors) => _node.Floors.Raise(floors);
+    void IPeerObserver.OnWatermarksReceived(GroupWatermarks watermarks) => _node.Watermarks.Raise(watermarks);
 
-    void IPeerObserver.Opened(PeerHello hello)
+    void IPeerObserver.OnConnected(PeerHello hello)
     {
         _node.Clock.Observe(hello.Clock);
         Volatile.Write(ref _hello, hello);
     }
 
-    void IPeerObserver.Replied(PeerReply reply)
+    void IPeerObserver.OnReply(PeerReply reply)
     {
         _node.Clock.Observe(reply.Clock);
-        if (Volatile.Read(ref _ring) != reply.Ring) Volatile.Write(ref _ring, reply.Ring);
-        if (!reply.HasJoined) NoteRestart();
-        else if (State is not LinkState.Open) NoteOpen();
+        if (Volatile.Read(ref _lastRingChecksum) != reply.RingChecksum) Volatile.Write(ref _lastRingChecksum, reply.RingChecksum);
+        if (!reply.HasJoined) OnNotJoinedReply();
+        else if (State is not LinkState.Open) MarkOpen();
     }
 
-    void IPeerObserver.Failed(PeerException fault)
+    void IPeerObserver.OnFailure(PeerException exception)
     {
-        CountFailed(1);
-        if (IsBroken(fault)) _ = AnswersAsync();
-        else if (fault.Failure is PeerFailure.Unreachable) NoteDown(fault);
+        CountFailedCalls(1);
+        if (IsBrokenConnection(exception)) _ = ProbeAsync();
+        else if (exception.Failure is PeerFailure.Unreachable) MarkDown(exception);
     }
 
     /// <summary>
@@ -212,32 +212,32 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// </returns>
     public async Task<bool> PingAsync(TimeSpan timeout)
     {
-        for (int breaks = 1; ; breaks++)
+        for (int attempt = 1; ; attempt++)
         {
-            var header = new PeerHeader(Ring: 0, _node.Clock.Now, Final: false, NotAfter: 0);
-            var ping = new PeerRequest(PeerOperation.Renew, PinyonNodeOptions.DefaultGroup, header, []);
-            long sent = _node.TimeProvider.GetTimestamp();
+            var header = new PeerHeader(RingChecksum: 0, _node.Clock.Now, IsFinal: false, NotAfter: 0);
+            var ping = new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, header, []);
+            long sentAt = _node.TimeProvider.GetTimestamp();
             try
             {
-                PeerReply reply = await _peer.AskAsync(ping, timeout, CancellationToken.None);
-                if (!reply.HasJoined) NoteDown(NotJoined());
+                PeerReply reply = await _peer.SendAsync(ping, timeout, CancellationToken.None);
+                if (!reply.HasJoined) MarkDown(CreateNotJoinedException());
                 return reply.HasJoined;
             }
-            catch (PeerException fault)
+            catch (PeerException exception)
             {
                 // A member replies to pings without delay, so a timeout here, unlike that of a normal request, means
                 // that the member is unresponsive.
-                CountFailed(-1); // Undo the error count, because pings are not counted as calls.
-                if (fault.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
+                CountFailedCalls(-1); // Undo the error count, because pings are not counted as calls.
+                if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
 
                 // If the timeout fired much too late, this process was paused, and the reply may be waiting unread.
-                bool wasPaused = fault.Failure is PeerFailure.TimedOut
-                    && _node.TimeProvider.GetElapsedTime(sent) > timeout + timeout / 2;
-                if ((IsBroken(fault) || wasPaused) && breaks < MostBreaks) continue;
+                bool wasPaused = exception.Failure is PeerFailure.TimedOut
+                    && _node.TimeProvider.GetElapsedTime(sentAt) > timeout + timeout / 2;
+                if ((IsBrokenConnection(exception) || wasPaused) && attempt < MaxPingAttempts) continue;
 
                 // Do not mark a removed member as down only because its connection broke. It may still be running and
                 // migrate a write that it has applied, so that write must not be retried elsewhere.
-                if (!IsBroken(fault) || !_isClosed) NoteDown(fault);
+                if (!IsBrokenConnection(exception) || !_isClosed) MarkDown(exception);
                 return false;
             }
         }
@@ -251,9 +251,9 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     {
         try
         {
-            await _peer.AskAsync(request, timeout, CancellationToken.None);
+            await _peer.SendAsync(request, timeout, CancellationToken.None);
         }
-        catch (Exception fault) when (fault is PeerException or ObjectDisposedException)
+        catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
         {
             // The member is still unreachable, and the request was only best-effort.
         }
@@ -263,10 +263,10 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// <returns>True if it does. False if it serves none or is unreachable.</returns>
     public async Task<bool> HasSlotsAsync(TimeSpan timeout)
     {
-        PeerRequest request = new SlotTake(SlotSet.All).ToRequest(ring: 0, _node.Clock.Now);
+        PeerRequest request = new ImportRequest(SlotSet.All).ToRequest(ringChecksum: 0, _node.Clock.Now);
         try
         {
-            PeerReply reply = await _peer.AskAsync(request, timeout, CancellationToken.None);
+            PeerReply reply = await _peer.SendAsync(request, timeout, CancellationToken.None);
             return !SlotSet.FromBytes(reply.Results[0].Value.Span).IsEmpty;
         }
         catch (PeerException)
@@ -280,39 +280,39 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     /// previous process was down, the member stays down until the new process has joined, so that no request waits for
     /// it.
     /// </summary>
-    /// <param name="former">The link to the member's previous process.</param>
-    public void Succeed(MemberLink former)
+    /// <param name="previous">The link to the member's previous process.</param>
+    public void InheritState(MemberLink previous)
     {
-        bool isSameProcess = Member.Instance != 0 && Member.Instance == former.Instance;
-        IsJoining = former.IsJoining || former.IsLeaving || isSameProcess;
-        HasAnswered = former.HasAnswered;
-        _fault = former._fault;
-        Volatile.Write(ref _state, (int)former.State);
+        bool isSameProcess = Member.RunId != 0 && Member.RunId == previous.RunId;
+        IsJoining = previous.IsJoining || previous.IsLeaving || isSameProcess;
+        HasReplied = previous.HasReplied;
+        _lastFailure = previous._lastFailure;
+        Volatile.Write(ref _state, (int)previous.State);
         if (State is not LinkState.Down) return;
-        _ = AnswersAsync();
-        _ = _ping.RepeatAsync();
+        _ = ProbeAsync();
+        _ = _prober.ProbeUntilRecoveredAsync();
     }
 
     /// <summary>
     /// Returns true if the failure is only a broken connection. That does not prove that the member is down; an attempt
     /// to reconnect decides it.
     /// </summary>
-    private static bool IsBroken(PeerException fault) =>
-        fault is { Failure: PeerFailure.Unreachable, IsSilence: false, IsGone: false };
+    private static bool IsBrokenConnection(PeerException exception) =>
+        exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, IsConnectionRefused: false };
 
     /// <summary>Records the version of a write that this node accepted as a fallback for the member.</summary>
-    public void NoteInstead(ulong version) => Atomic.Raise(ref _lastInstead, version);
+    public void RecordFallbackWrite(ulong version) => Atomic.Raise(ref _lastFallbackVersion, version);
 
-    /// <inheritdoc cref="ILinkObserver.Behind"/>
-    public void NoteBehind() => _observer.Behind(this);
+    /// <inheritdoc cref="ILinkObserver.OnResyncNeeded"/>
+    public void NotifyResyncNeeded() => _observer.OnResyncNeeded(this);
 
     /// <summary>
     /// Records that the member is reachable again and has received all fallback writes, and notifies the observer.
     /// </summary>
-    public void NoteSettled()
+    public void MarkRecovered()
     {
-        Volatile.Write(ref _lastInstead, 0);
-        _observer.Settled(this);
+        Volatile.Write(ref _lastFallbackVersion, 0);
+        _observer.OnMemberRecovered(this);
     }
 
     /// <summary>
@@ -325,9 +325,9 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
     public Task RetireAsync(MemberLink? successor = null)
     {
         _isClosed = true;
-        Granted.Retire();
-        Missed.End(successor?.Missed);
-        return Replicas.EndAsync();
+        GrantedLease.Retire();
+        Hints.Close(successor?.Hints);
+        return ReplicationQueue.CloseAsync();
     }
 
     /// <summary>Closes the connections to the member, which aborts the calls that are still in flight.</summary>
@@ -339,63 +339,63 @@ internal sealed class MemberLink : ILeaseHolder, IPeerObserver
 
     // Sends a request with metrics and tracing. The activity is started here rather than in the non-async caller,
     // because an async method restores Activity.Current for its caller when it returns.
-    private async ValueTask<PeerReply> AskWatchedAsync(
+    private async ValueTask<PeerReply> SendInstrumentedAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using RequestWatch? watch = _node.Meter.Call(request.Operation, Member.Name);
-        if (watch?.Trace is { } trace) request = request with { Header = request.Header with { Trace = trace } };
+        using RequestMeasurement? measurement = _node.Meter.StartPeerCall(request.Operation, Member.Name);
+        if (measurement?.TraceParent is { } trace) request = request with { Header = request.Header with { TraceParent = trace } };
         try
         {
-            PeerReply reply = await _peer.AskAsync(request, timeout, cancellationToken);
-            if (watch is not null) watch.Result = RequestWatch.Answered;
+            PeerReply reply = await _peer.SendAsync(request, timeout, cancellationToken);
+            if (measurement is not null) measurement.Result = RequestMeasurement.Answered;
             return reply;
         }
-        catch (PeerException fault)
+        catch (PeerException exception)
         {
-            watch?.Fail(SnakeCase<PeerFailure>.Of(fault.Failure), fault.Message);
+            measurement?.Fail(SnakeCase<PeerFailure>.Of(exception.Failure), exception.Message);
             throw;
         }
     }
 
     // Counts failed calls, except while the member or this node is leaving, when failures are expected.
-    private void CountFailed(int calls)
+    private void CountFailedCalls(int calls)
     {
         if (!IsLeaving && !_node.IsLeaving) _node.Counters.PeerErrors.Add(calls);
     }
 
-    private void NoteOpen()
+    private void MarkOpen()
     {
-        HasAnswered = true;
+        HasReplied = true;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
-            _observer.Opened(this, Volatile.Read(ref _hello));
+            _observer.OnLinkOpened(this, Volatile.Read(ref _hello));
         }
     }
 
     // Handles a reply from a process that has not joined the cluster yet. If the link was open, the member has
     // restarted and has no data, so it is marked as down. A new member keeps its state, because the previous owners
     // still serve its slots and requests are redirected to them.
-    private void NoteRestart()
+    private void OnNotJoinedReply()
     {
-        if (State is LinkState.Open) NoteDown(NotJoined());
+        if (State is LinkState.Open) MarkDown(CreateNotJoinedException());
     }
 
-    private PeerException NotJoined() => new(
+    private PeerException CreateNotJoinedException() => new(
         PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) has restarted and has not joined the cluster yet");
 
-    private void NoteDown(PeerException reason)
+    private void MarkDown(PeerException reason)
     {
-        Volatile.Write(ref _fault, reason);
+        Volatile.Write(ref _lastFailure, reason);
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)
         {
-            _observer.Down(this, reason);
-            _ = _ping.RepeatAsync();
+            _observer.OnLinkDown(this, reason);
+            _ = _prober.ProbeUntilRecoveredAsync();
         }
     }
 
-    private PeerException StillDown()
+    private PeerException CreateDownException()
     {
-        PeerException fault = Volatile.Read(ref _fault)!;
-        return new PeerException(PeerFailure.Unreachable, fault.Message, fault.InnerException) { WasNeverSent = true };
+        PeerException exception = Volatile.Read(ref _lastFailure)!;
+        return new PeerException(PeerFailure.Unreachable, exception.Message, exception.InnerException) { WasNeverSent = true };
     }
 }

@@ -16,7 +16,7 @@ namespace Pinyon.Cluster;
 /// <param name="Logger">The node's logger.</param>
 internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, ILogger Logger)
 {
-    private readonly ulong _start = (ulong)TimeProvider.GetUtcNow().UtcTicks;
+    private readonly ulong _startTicks = (ulong)TimeProvider.GetUtcNow().UtcTicks;
 
     /// <summary>The hybrid logical clock that issues entry versions.</summary>
     public HybridClock Clock { get; } = new(TimeProvider);
@@ -27,7 +27,7 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public NodeCounters Counters { get; } = new();
 
     /// <summary>The invalidation watermarks of all groups on this node.</summary>
-    public NodeFloors Floors { get; } = new();
+    public WatermarkRegistry Watermarks { get; } = new();
 
     /// <summary>
     /// This node's own entry in the member list, or null until the first cluster view has been created.
@@ -35,13 +35,13 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public Member? Self { get; set; }
 
     /// <summary>
-    /// This node's run ID (<see cref="Member.Instance"/>). If the membership provider assigns none, the node's start
+    /// This node's run ID (<see cref="Member.RunId"/>). If the membership provider assigns none, the node's start
     /// time in UTC ticks is used.
     /// </summary>
-    public ulong Instance => Self is { Instance: not 0 and var named } ? named : _start;
+    public ulong RunId => Self is { RunId: not 0 and var assigned } ? assigned : _startTicks;
 
     /// <summary>Limits the bytes per second that this node sends for slot migration and replica resync.</summary>
-    public Pace Handoff { get; init; } = new(bytesPerSecond: 0, TimeProvider);
+    public ByteRateLimiter MigrationRateLimiter { get; init; } = new(bytesPerSecond: 0, TimeProvider);
 
     /// <summary>
     /// Whether this node is leaving the cluster. A leaving node migrates its slots away and imports none. It does not
@@ -52,5 +52,5 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>
     /// The handshake message that this node sends when it connects to a member: its name, run ID and clock.
     /// </summary>
-    public PeerHello Hello => new(Self?.Name ?? "", Instance, Clock.Now);
+    public PeerHello Hello => new(Self?.Name ?? "", RunId, Clock.Now);
 }

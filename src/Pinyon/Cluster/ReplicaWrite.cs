@@ -9,19 +9,19 @@ namespace Pinyon.Cluster;
 /// <param name="IsRemoval">
 /// True if the key was removed. Otherwise the replica receives the entry as it is stored at the time of sending.
 /// </param>
-/// <param name="Place">The index of the corresponding item in the original request.</param>
-internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false, int Place = 0)
+/// <param name="ItemIndex">The index of the corresponding item in the original request.</param>
+internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false, int ItemIndex = 0)
 {
     /// <summary>
     /// Whether this node accepted the write as a fallback node, because the slot's owner was unreachable.
     /// </summary>
-    public bool IsInstead { get; init; }
+    public bool IsFallbackWrite { get; init; }
 
     /// <summary>
     /// Whether this is a fallback write that must reach the slot's current owner. If the slot migrates, the write is
     /// redirected until an owner accepts it.
     /// </summary>
-    public bool IsForHolder { get; init; }
+    public bool IsForCurrentOwner { get; init; }
 
     /// <summary>
     /// The size of the key and value in bytes, for migration statistics, or 0 if the entry is not to be counted.

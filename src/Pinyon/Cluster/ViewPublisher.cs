@@ -14,7 +14,7 @@ namespace Pinyon.Cluster;
 /// </summary>
 /// <remarks>
 /// A request keeps using the view with which it started, and writes are synchronized with view changes by
-/// <see cref="Gate"/>. If a membership snapshot omits this node, the node is assigned no slots and forwards all
+/// <see cref="WriteBarrier"/>. If a membership snapshot omits this node, the node is assigned no slots and forwards all
 /// requests. If a snapshot has no member that can own slots, the previous view stays in effect.
 /// </remarks>
 internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
@@ -39,35 +39,35 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // A change of slot states, as in a migration, runs steps 2 to 7 with the same slot table. Changes run one at a
     // time.
 
-    private static readonly TimeSpan RetryAfter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The upper limit on how long to wait for requests that use an old view. The request timeout can be days, and
     /// without a limit the links of departed members would accumulate.
     /// </summary>
-    private static readonly TimeSpan LongestOfAll = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxOldViewTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>How long shutdown waits for a membership provider that ignores cancellation.</summary>
-    private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(5);
 
-    private const ConfigureAwaitOptions Quietly =
+    private const ConfigureAwaitOptions SuppressExceptions =
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
 
-    private readonly IMembership _membership;
+    private readonly IMembershipProvider _membership;
     private readonly IPeerTransport _transport;
     private readonly NodeContext _node;
     private readonly ILinkObserver _linkObserver;
-    private readonly LeaseCounts _leaseCounts = new();
-    private readonly CancellationTokenSource _ended = new();
-    private readonly List<MemberLink> _retired = [];
-    private readonly Lock _retiring = new();
-    private readonly SemaphoreSlim _changing = new(1);
-    private readonly SlotState _first;
-    private readonly int _replicas;
+    private readonly ReadLeaseCounters _leaseCounters = new();
+    private readonly CancellationTokenSource _disposed = new();
+    private readonly List<MemberLink> _retiredLinks = [];
+    private readonly Lock _retiredLinksLock = new();
+    private readonly SemaphoreSlim _changeLock = new(1);
+    private readonly SlotState _initialSlotState;
+    private readonly int _maxReplicaCount;
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
-    private Task _watching = Task.CompletedTask;
-    private long _changes;
+    private Task _watchTask = Task.CompletedTask;
+    private long _changeCount;
     private volatile bool _isChanging;
 
     /// <summary>Creates the publisher and its first view, from the membership provider's current snapshot.</summary>
@@ -83,10 +83,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _transport = options.Transport;
         _node = node;
         _linkObserver = linkObserver;
-        LongestFarewell = options.RequestTimeout < LongestOfAll ? options.RequestTimeout : LongestOfAll;
-        Leases = new LeaseGrants(node.Clock, node.Time);
+        OldViewTimeout = options.RequestTimeout < MaxOldViewTimeout ? options.RequestTimeout : MaxOldViewTimeout;
+        ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
-            $"{nameof(options.Membership)} has no members: its {nameof(IMembership.Current)} is null.",
+            $"{nameof(options.Membership)} has no members: its {nameof(IMembershipProvider.Current)} is null.",
             nameof(options));
         int self = snapshot.IndexOf(options.Name);
         if (self < 0)
@@ -97,9 +97,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
-        _replicas = options.Groups.Max(group => group.ReplicaCount);
-        _first = options.WaitForJoin ? SlotState.Awaited : SlotState.Held;
-        _current = Prepare(snapshot, snapshot.Members[self], before: null);
+        _maxReplicaCount = options.Groups.Max(group => group.ReplicaCount);
+        _initialSlotState = options.WaitForJoin ? SlotState.Importing : SlotState.Serving;
+        _current = PrepareView(snapshot, snapshot.Members[self], before: null);
     }
 
     /// <summary>The latest published cluster view, which new requests use.</summary>
@@ -109,30 +109,30 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// A counter that increases when a view is published, before the change has any other effect, and when a link goes
     /// down. Comparing two readings shows whether routing may have changed in between.
     /// </summary>
-    public long Changes => Volatile.Read(ref _changes);
+    public long ChangeCount => Volatile.Read(ref _changeCount);
 
     /// <summary>The membership provider that this publisher watches.</summary>
-    public IMembership Membership => _membership;
+    public IMembershipProvider Membership => _membership;
 
     /// <summary>The latest snapshot read from the membership provider, including members that own no slots.</summary>
     public MembershipSnapshot Snapshot { get; private set; }
 
     /// <summary>The latest exception thrown by the membership provider, or null if it has never failed.</summary>
-    public Exception? MembershipFault { get; private set; }
+    public Exception? LastMembershipError { get; private set; }
 
     /// <summary>
     /// The write barrier that every write enters, so that a view change can wait for in-flight writes.
     /// </summary>
-    public SlotGate Gate { get; } = new();
+    public SlotWriteBarrier WriteBarrier { get; } = new();
 
     /// <summary>The read leases that this node has granted to other members.</summary>
-    public LeaseGrants Leases { get; }
+    public ReadLeaseGrantor ReadLeases { get; }
 
     /// <summary>
     /// The number of read leases held by this node that expired or were replaced while their near-cache entries were in
     /// use.
     /// </summary>
-    public long LeasesLost => _leaseCounts.Lost.Value;
+    public long LeasesLost => _leaseCounters.Lost.Value;
 
     /// <summary>
     /// Whether a view change is in progress. If so, writes that started under the previous view may still be running.
@@ -140,11 +140,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public bool IsChanging => _isChanging;
 
     /// <summary>The number of links to departed members that have not been closed yet.</summary>
-    public int Retired
+    public int RetiredLinkCount
     {
         get
         {
-            lock (_retiring) return _retired.Count;
+            lock (_retiredLinksLock) return _retiredLinks.Count;
         }
     }
 
@@ -152,11 +152,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// The links to all current members, plus the links to departed members that are not down and may still be serving
     /// slots.
     /// </summary>
-    public IReadOnlyList<MemberLink> Holders
+    public IReadOnlyList<MemberLink> CurrentAndDepartingLinks
     {
         get
         {
-            lock (_retiring) return [.. Current.Links, .. _retired.Where(link => link.State is not LinkState.Down)];
+            lock (_retiredLinksLock) return [.. Current.Links, .. _retiredLinks.Where(link => link.State is not LinkState.Down)];
         }
     }
 
@@ -164,123 +164,123 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// How long a request that started under an old view is assumed to keep running: the request timeout, but at most
     /// one minute.
     /// </summary>
-    public TimeSpan LongestFarewell { get; }
+    public TimeSpan OldViewTimeout { get; }
 
     /// <summary>Whether the publisher has been disposed, which means that the node is shutting down.</summary>
-    public bool IsEnded => _ended.IsCancellationRequested;
+    public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Starts watching the membership provider for changes.</summary>
     /// <param name="observers">The observers to notify of every view change, in this order.</param>
     public void Start(IReadOnlyList<IViewObserver> observers)
     {
         _observers = observers;
-        _watching = WatchAsync();
+        _watchTask = WatchAsync();
     }
 
-    void ILinkObserver.Opened(MemberLink link, PeerHello hello)
+    void ILinkObserver.OnLinkOpened(MemberLink link, PeerHello hello)
     {
-        _linkObserver.Opened(link, hello);
-        Notice(link);
+        _linkObserver.OnLinkOpened(link, hello);
+        NotifyLinkChanged(link);
     }
 
-    void ILinkObserver.Down(MemberLink link, PeerException reason)
+    void ILinkObserver.OnLinkDown(MemberLink link, PeerException reason)
     {
-        Interlocked.Increment(ref _changes);
+        Interlocked.Increment(ref _changeCount);
         // Fallback entries left from an earlier outage of this member, if any, are stale now.
-        ((ILinkObserver)this).Settled(link);
-        _linkObserver.Down(link, reason);
-        Notice(link);
+        ((ILinkObserver)this).OnMemberRecovered(link);
+        _linkObserver.OnLinkDown(link, reason);
+        NotifyLinkChanged(link);
     }
 
-    void ILinkObserver.Behind(MemberLink link) => Notice(link);
+    void ILinkObserver.OnResyncNeeded(MemberLink link) => NotifyLinkChanged(link);
 
-    private void Notice(MemberLink link)
+    private void NotifyLinkChanged(MemberLink link)
     {
-        foreach (IViewObserver observer in _observers) observer.Noticed(link);
+        foreach (IViewObserver observer in _observers) observer.OnLinkChanged(link);
     }
 
-    void ILinkObserver.Settled(MemberLink link)
+    void ILinkObserver.OnMemberRecovered(MemberLink link)
     {
-        foreach (IViewObserver observer in _observers) observer.Outdated(Current, link);
+        foreach (IViewObserver observer in _observers) observer.OnFallbackEntriesStale(Current, link);
     }
 
     /// <summary>
     /// Opens a temporary connection to a member that is not in the current view. The caller must dispose it.
     /// </summary>
-    public IPeer Connect(Member stranger) => _transport.Connect(stranger);
+    public IPeer Connect(Member unknownMember) => _transport.Connect(unknownMember);
 
     public ValueTask DisposeAsync()
     {
-        _ended.Cancel();
+        _disposed.Cancel();
         return CloseAsync();
     }
 
     private async ValueTask CloseAsync()
     {
-        await _watching.WaitAsync(LongestEnd, _node.TimeProvider).ConfigureAwait(Quietly);
-        if (!_watching.IsCompleted) NodeLog.MembershipHangs(_node.Logger, LongestEnd);
+        await _watchTask.WaitAsync(ShutdownTimeout, _node.TimeProvider).ConfigureAwait(SuppressExceptions);
+        if (!_watchTask.IsCompleted) NodeLog.MembershipStopTimedOut(_node.Logger, ShutdownTimeout);
         MemberLink[] links;
-        lock (_retiring) links = [.. Current.Links, .. _retired];
+        lock (_retiredLinksLock) links = [.. Current.Links, .. _retiredLinks];
         await Task.WhenAll(links.Select(link => link.RetireAsync()));
         Array.ForEach(links, link => link.Close());
     }
 
     private async Task WatchAsync()
     {
-        while (!_ended.IsCancellationRequested)
+        while (!_disposed.IsCancellationRequested)
         {
             try
             {
                 // A null sequence or snapshot violates the membership provider's contract, and is handled like an
                 // exception from the provider.
-                await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_ended.Token) ?? throw Without())
+                await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_disposed.Token) ?? throw CreateNullResultException())
                 {
                     // The membership provider may ignore the cancellation token.
-                    if (_ended.IsCancellationRequested) return;
-                    if (snapshot is null) throw Without();
-                    await CatchUpAsync();
+                    if (_disposed.IsCancellationRequested) return;
+                    if (snapshot is null) throw CreateNullResultException();
+                    await RefreshAsync();
                 }
 
                 return; // The sequence has completed, so the membership will not change again.
             }
-            catch (OperationCanceledException) when (_ended.IsCancellationRequested)
+            catch (OperationCanceledException) when (_disposed.IsCancellationRequested)
             {
                 return;
             }
-            catch (Exception fault)
+            catch (Exception exception)
             {
                 // The membership provider failed. Keep the current view, and watch the provider again after a delay.
-                _node.Counters.MembershipFaults.Add(1);
-                MembershipFault = fault;
-                NodeLog.MembershipFailed(_node.Logger, fault);
-                await DelayAsync(RetryAfter);
+                _node.Counters.MembershipErrors.Add(1);
+                LastMembershipError = exception;
+                NodeLog.MembershipFailed(_node.Logger, exception);
+                await DelayAsync(RetryDelay);
             }
         }
     }
 
-    private static InvalidOperationException Without() =>
-        new($"The membership provider returned null from {nameof(IMembership.WatchAsync)}.");
+    private static InvalidOperationException CreateNullResultException() =>
+        new($"The membership provider returned null from {nameof(IMembershipProvider.WatchAsync)}.");
 
     /// <summary>
     /// Reads the membership provider's current snapshot, and publishes a new view if the members have changed.
     /// </summary>
-    public async Task CatchUpAsync()
+    public async Task RefreshAsync()
     {
-        using Change change = await BeginAsync();
+        using ChangeScope change = await BeginChangeAsync();
         ClusterView before = Current;
 
         // Read the snapshot only after acquiring the change lock. A snapshot read earlier could be older than the one
         // that the previous change applied.
         MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
         Snapshot = snapshot;
-        if (_replicas > 0) PingSuspects(snapshot);
-        if (snapshot.Owners is not { } owners) return;
-        bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasGuests(before, snapshot);
+        if (_maxReplicaCount > 0) PingSuspects(snapshot);
+        if (snapshot.SlotOwners is not { } owners) return;
+        bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasSameLiteMembers(before, snapshot);
         if (isUnchanged) return;
 
         int self = snapshot.IndexOf(before.Self.Name);
         Member me = self < 0 ? before.Self : snapshot.Members[self];
-        await PublishAsync(before, Prepare(snapshot, me, before));
+        await PublishAsync(before, PrepareView(snapshot, me, before));
     }
 
     // Pings the members that the membership provider suspects. A replica preserves its entries during failover only if
@@ -289,7 +289,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
         {
-            if (Current.Find(suspect.Name) is { State: not LinkState.Down } link) _ = link.AnswersAsync();
+            if (Current.FindLink(suspect.Name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
         }
     }
 
@@ -297,103 +297,103 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// <param name="next">
     /// Computes the new slot states from the current view. If it returns the view's own states, nothing is published.
     /// </param>
-    public async Task ChangeAsync(Func<ClusterView, SlotStates> next)
+    public async Task UpdateSlotStatesAsync(Func<ClusterView, SlotStates> next)
     {
-        using Change change = await BeginAsync();
+        using ChangeScope change = await BeginChangeAsync();
         ClusterView before = Current;
         SlotStates states = next(before);
-        if (states == before.States || IsEnded) return;
+        if (states == before.States || IsDisposed) return;
         ClusterView after = before.With(states);
-        foreach (IViewObserver observer in _observers) observer.Changing(before, after);
+        foreach (IViewObserver observer in _observers) observer.OnViewChanging(before, after);
         await PublishAsync(before, after);
     }
 
-    private async Task<Change> BeginAsync()
+    private async Task<ChangeScope> BeginChangeAsync()
     {
-        await _changing.WaitAsync();
+        await _changeLock.WaitAsync();
         _isChanging = true;
-        return new Change(this);
+        return new ChangeScope(this);
     }
 
     /// <summary>
     /// Builds the next view from a membership snapshot, and notifies the observers that the view is about to change.
     /// </summary>
-    private ClusterView Prepare(MembershipSnapshot snapshot, Member self, ClusterView? before)
+    private ClusterView PrepareView(MembershipSnapshot snapshot, Member self, ClusterView? before)
     {
         // If no member can own slots, this node owns all of them, regardless of its weight.
-        MembershipSnapshot owners = snapshot.Owners
-            ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { Instance = self.Instance }]);
-        List<MemberLink> made = [];
+        MembershipSnapshot owners = snapshot.SlotOwners
+            ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { RunId = self.RunId }]);
+        List<MemberLink> createdLinks = [];
         _node.Self = self;
         try
         {
             var slots = SlotTable.Of(owners);
             ImmutableArray<MemberLink?> links = [.. owners.Members.Select(
-                member => member.Name == self.Name ? null : LinkTo(member, before, made))];
-            ImmutableArray<MemberLink> guests =
-                [.. GuestsOf(snapshot, self).Select(member => LinkTo(member, before, made))];
-            int place = owners.IndexOf(self.Name);
-            SlotStates states = before?.Follow(slots, place, _replicas) ?? new SlotStates(slots, place, _first);
-            var after = new ClusterView(self, slots, links, guests, states)
+                member => member.Name == self.Name ? null : GetOrCreateLink(member, before, createdLinks))];
+            ImmutableArray<MemberLink> liteMembers =
+                [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
+            int selfIndex = owners.IndexOf(self.Name);
+            SlotStates states = before?.ComputeNextStates(slots, selfIndex, _maxReplicaCount) ?? new SlotStates(slots, selfIndex, _initialSlotState);
+            var after = new ClusterView(self, slots, links, liteMembers, states)
             {
-                News = _membership is StaticMembership ? null : new NewsWait(_node.Time, LongestFarewell),
+                ConvergenceDelay = _membership is StaticMembership ? null : new ConvergenceDelay(_node.Time, OldViewTimeout),
             };
-            foreach (IViewObserver observer in _observers) observer.Changing(before!, after);
+            foreach (IViewObserver observer in _observers) observer.OnViewChanging(before!, after);
             return after;
         }
         catch
         {
             // The view was not published, so close its new links. The next attempt creates its own.
-            made.ForEach(link => link.Close());
+            createdLinks.ForEach(link => link.Close());
             throw;
         }
     }
 
-    private static IEnumerable<Member> GuestsOf(MembershipSnapshot snapshot, Member self) =>
-        snapshot.Guests.Where(member => member.Name != self.Name);
+    private static IEnumerable<Member> GetLiteMembers(MembershipSnapshot snapshot, Member self) =>
+        snapshot.LiteMembers.Where(member => member.Name != self.Name);
 
-    private static bool HasGuests(ClusterView view, MembershipSnapshot snapshot)
+    private static bool HasSameLiteMembers(ClusterView view, MembershipSnapshot snapshot)
     {
-        Member[] guests = [.. GuestsOf(snapshot, view.Self)];
-        return guests.Length == view.Guests.Length
-            && Array.TrueForAll(guests, member => view.Find(member.Name)?.Serves(member) == true);
+        Member[] liteMembers = [.. GetLiteMembers(snapshot, view.Self)];
+        return liteMembers.Length == view.LiteMemberLinks.Length
+            && Array.TrueForAll(liteMembers, member => view.FindLink(member.Name)?.Matches(member) == true);
     }
 
-    private MemberLink LinkTo(Member member, ClusterView? before, List<MemberLink> made)
+    private MemberLink GetOrCreateLink(Member member, ClusterView? before, List<MemberLink> createdLinks)
     {
-        MemberLink? known = before?.Find(member.Name);
-        if (known?.Serves(member) == true) return known;
-        var link = new MemberLink(member, _transport, Leases.Add(member.Name), _leaseCounts, _node, this);
-        made.Add(link);
-        if (known is not null) link.Succeed(known);
+        MemberLink? known = before?.FindLink(member.Name);
+        if (known?.Matches(member) == true) return known;
+        var link = new MemberLink(member, _transport, ReadLeases.Add(member.Name), _leaseCounters, _node, this);
+        createdLinks.Add(link);
+        if (known is not null) link.InheritState(known);
         else link.IsJoining = before is not null;
         return link;
     }
 
     private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
-        MemberLink[] left = [.. before.Links.Except(after.Links)];
+        MemberLink[] departed = [.. before.Links.Except(after.Links)];
         // Do this before publishing, so that broadcasts never skip a departed member that still serves slots.
-        lock (_retiring) _retired.AddRange(left);
+        lock (_retiredLinksLock) _retiredLinks.AddRange(departed);
         Volatile.Write(ref _current, after);
-        // This is also the full fence that SlotGate needs between publishing the view and reading the write counts.
-        Interlocked.Increment(ref _changes);
-        SlotSet moved = before.Mine - after.Mine;
-        await Gate.CloseAsync(moved);
+        // This is also the full fence that SlotWriteBarrier needs between publishing the view and reading the write counts.
+        Interlocked.Increment(ref _changeCount);
+        SlotSet lostSlots = before.ServedSlots - after.ServedSlots;
+        await WriteBarrier.DrainAsync(lostSlots);
         foreach (IViewObserver observer in _observers)
         {
             try
             {
-                observer.Changed(before, after);
+                observer.OnViewChanged(before, after);
             }
-            catch (Exception fault)
+            catch (Exception exception)
             {
-                NodeLog.ChangeFailed(_node.Logger, fault);
+                NodeLog.ViewChangeFailed(_node.Logger, exception);
             }
         }
 
-        if (!moved.IsEmpty) Leases.Renumber();
-        foreach (MemberLink link in left) _ = RetireAsync(link);
+        if (!lostSlots.IsEmpty) ReadLeases.Renumber();
+        foreach (MemberLink link in departed) _ = RetireAsync(link);
     }
 
     // Retires the link to a departed member, and closes it later. The link stays open for the request timeout, because
@@ -402,44 +402,44 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // purpose.
     private async Task RetireAsync(MemberLink link)
     {
-        Task ended = link.RetireAsync(Current.Find(link.Member.Name));
+        Task retirement = link.RetireAsync(Current.FindLink(link.Member.Name));
         do
         {
-            await DelayAsync(LongestFarewell);
+            await DelayAsync(OldViewTimeout);
         }
-        while (!IsEnded && IsLast(link) && await link.HasSlotsAsync(LongestFarewell));
+        while (!IsDisposed && IsNewestLinkOfDepartedMember(link) && await link.HasSlotsAsync(OldViewTimeout));
 
         try
         {
-            await ended;
+            await retirement;
         }
         finally
         {
             link.Close();
-            lock (_retiring) _retired.Remove(link);
+            lock (_retiredLinksLock) _retiredLinks.Remove(link);
         }
     }
 
-    private bool IsLast(MemberLink link)
+    private bool IsNewestLinkOfDepartedMember(MemberLink link)
     {
-        lock (_retiring)
+        lock (_retiredLinksLock)
         {
-            return Current.Find(link.Member.Name) is null
-                && _retired.FindLast(other => other.Member.Name == link.Member.Name) == link;
+            return Current.FindLink(link.Member.Name) is null
+                && _retiredLinks.FindLast(other => other.Member.Name == link.Member.Name) == link;
         }
     }
 
     /// <summary>Waits for the given time. Completes early, without throwing, when the node shuts down.</summary>
     public async Task DelayAsync(TimeSpan time) =>
-        await Task.Delay(time, _node.TimeProvider, _ended.Token).ConfigureAwait(Quietly);
+        await Task.Delay(time, _node.TimeProvider, _disposed.Token).ConfigureAwait(SuppressExceptions);
 
     /// <summary>Holds the lock that serializes view changes. Disposing it lets the next change start.</summary>
-    private readonly struct Change(ViewPublisher views) : IDisposable
+    private readonly struct ChangeScope(ViewPublisher views) : IDisposable
     {
         public void Dispose()
         {
             views._isChanging = false;
-            views._changing.Release();
+            views._changeLock.Release();
         }
     }
 }

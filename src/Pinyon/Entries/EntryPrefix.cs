@@ -22,7 +22,7 @@ internal readonly ref struct EntryPrefix
     /// <summary>The maximum size of a prefix, in bytes.</summary>
     public const int MaxLength = 1 + TimesLength + TagList.MaxLength;
 
-    private const byte AbsentBit = 1;
+    private const byte NegativeBit = 1;
     private const byte TimesBit = 2;
     private const byte TagsBit = 4;
     private const byte ProvisionalBit = 8;
@@ -31,7 +31,7 @@ internal readonly ref struct EntryPrefix
     /// <summary>
     /// Whether this is a negative cache entry, which records that the loader found no value for the key.
     /// </summary>
-    public bool IsAbsent { get; init; }
+    public bool IsNegative { get; init; }
 
     /// <summary>
     /// Whether a fallback node loaded this entry without any previous state for the key. Such an entry loses against
@@ -55,7 +55,7 @@ internal readonly ref struct EntryPrefix
     public ReadOnlySpan<byte> Tags { get; init; }
 
     /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
-    public bool IsNeeded => IsAbsent || IsProvisional || RefreshAt != 0 || !Tags.IsEmpty;
+    public bool IsNeeded => IsNegative || IsProvisional || RefreshAt != 0 || !Tags.IsEmpty;
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + Tags.Length;
 
@@ -73,10 +73,10 @@ internal readonly ref struct EntryPrefix
             rest = rest[TimesLength..];
         }
 
-        ReadOnlySpan<byte> tags = (kind & TagsBit) == 0 ? default : rest[..TagList.LengthOf(rest)];
+        ReadOnlySpan<byte> tags = (kind & TagsBit) == 0 ? default : rest[..TagList.GetEncodedLength(rest)];
         return new EntryPrefix
         {
-            IsAbsent = (kind & AbsentBit) != 0,
+            IsNegative = (kind & NegativeBit) != 0,
             IsProvisional = (kind & ProvisionalBit) != 0,
             RefreshAt = refreshAt,
             ExpiresAt = expiresAt,
@@ -87,15 +87,15 @@ internal readonly ref struct EntryPrefix
     /// <summary>
     /// Overwrites the refresh time in an entry's stored bytes. The entry must have a prefix that contains times.
     /// </summary>
-    public static void PostponeRefresh(Span<byte> stored, long until) =>
-        BinaryPrimitives.WriteInt64LittleEndian(stored[1..], until);
+    public static void PostponeRefresh(Span<byte> stored, long refreshAt) =>
+        BinaryPrimitives.WriteInt64LittleEndian(stored[1..], refreshAt);
 
     /// <summary>Returns a new array with the encoded prefix followed by <paramref name="value"/>.</summary>
-    public byte[] Before(ReadOnlySpan<byte> value)
+    public byte[] Encode(ReadOnlySpan<byte> value)
     {
         var stored = new byte[Length + value.Length];
         bool hasTimes = RefreshAt != 0;
-        if (IsAbsent) stored[0] |= AbsentBit;
+        if (IsNegative) stored[0] |= NegativeBit;
         if (hasTimes) stored[0] |= TimesBit;
         if (!Tags.IsEmpty) stored[0] |= TagsBit;
         if (IsProvisional) stored[0] |= ProvisionalBit;

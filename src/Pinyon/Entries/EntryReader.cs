@@ -8,40 +8,40 @@ namespace Pinyon.Entries;
 /// Reads entries from a group's store. Separates the prefix from the value, and applies invalidation watermarks and
 /// expiration.
 /// </summary>
-internal sealed class EntryReader(EntryStore store, EntryFloors floors, MonotonicTime time)
+internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
     /// <summary>Looks up a key and copies its value out of the store.</summary>
     /// <param name="key">The key to look up.</param>
-    /// <param name="longest">
-    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLong"/>.
+    /// <param name="maxBytes">
+    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
     /// </param>
-    public EntryLook Look(in CacheKey key, int longest = int.MaxValue)
+    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
     {
         long now = time.Now;
-        var sink = new CopySink(longest);
-        if (store.Read(key.Entry, now, ref sink) is not ReadStatus.Found) return new EntryLook(EntryState.Absent);
+        var sink = new CopySink(maxBytes);
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
         return sink.Value is null
-            ? new EntryLook(EntryState.TooLong, Version: sink.Info.Version)
-            : LookAt(key, sink, now);
+            ? new EntryLookupResult(EntryState.TooLarge, Version: sink.Info.Version)
+            : Evaluate(key, sink, now);
     }
 
     /// <summary>Looks up a key and pins its entry, so that the value can be read in place.</summary>
     /// <param name="key">The key to look up.</param>
-    /// <param name="look">The lookup result, without the value.</param>
+    /// <param name="lookup">The lookup result, without the value.</param>
     /// <param name="pin">The pinned memory, or null if the entry was not found. The caller must dispose it.</param>
-    /// <param name="start">The offset of the value in the pinned bytes, after the prefix.</param>
+    /// <param name="valueOffset">The offset of the value in the pinned bytes, after the prefix.</param>
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
-    public bool TryPin(in CacheKey key, out EntryLook look, out EntryPin? pin, out int start)
+    public bool TryPin(in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset)
     {
         long now = time.Now;
-        look = new EntryLook(EntryState.Absent);
-        start = 0;
+        lookup = new EntryLookupResult(EntryState.Absent);
+        valueOffset = 0;
         if (!TryPinStored(key, out pin, out byte[] prefix)) return false;
         if (pin is null) return true;
 
-        if (pin.Info.Mark) start = EntryPrefix.Read(prefix).Length;
-        look = LookAt(key, new CopySink(prefix, pin.Info), now) with { Value = default };
-        if (look.State is EntryState.Found) return true;
+        if (pin.Info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
+        lookup = Evaluate(key, new CopySink(prefix, pin.Info), now) with { Value = default };
+        if (lookup.State is EntryState.Found) return true;
 
         pin.Dispose();
         pin = null;
@@ -58,57 +58,57 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix)
     {
         prefix = [];
-        if (!store.TryPin(key.Entry, time.Now, out pin)) return LengthOf(key) == 0;
-        if (pin.Info.Mark) prefix = FirstBytes(pin);
+        if (!store.TryPin(key.StoreKey, time.Now, out pin)) return GetLength(key) == 0;
+        if (pin.Info.IsMarked) prefix = CopyPrefixBytes(pin);
         return true;
     }
 
     /// <summary>Looks up a key and locates its value in the store without pinning or copying it.</summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="info">The store's metadata for the entry.</param>
-    /// <param name="start">The offset of the value in the stored bytes, after the prefix.</param>
-    public EntryLook Locate(in CacheKey key, out EntryInfo info, out int start)
+    /// <param name="valueOffset">The offset of the value in the stored bytes, after the prefix.</param>
+    public EntryLookupResult Locate(in CacheKey key, out EntryInfo info, out int valueOffset)
     {
         long now = time.Now;
         var sink = new PrefixSink();
         info = default;
-        start = 0;
-        if (store.Read(key.Entry, now, ref sink) is not ReadStatus.Found) return new EntryLook(EntryState.Absent);
+        valueOffset = 0;
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
         info = sink.Info;
         byte[] prefix = sink.Prefix ?? [];
-        if (info.Mark) start = EntryPrefix.Read(prefix).Length;
-        return LookAt(key, new CopySink(prefix, info), now) with { Value = default };
+        if (info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
+        return Evaluate(key, new CopySink(prefix, info), now) with { Value = default };
     }
 
-    /// <inheritdoc cref="EntryStore.TryReadPart"/>
-    public bool TryReadPart(in CacheKey key, ulong version, long start, Span<byte> target) =>
-        store.TryReadPart(key.Entry, version, start, target, time.Now);
+    /// <inheritdoc cref="EntryStore.TryReadRange"/>
+    public bool TryReadRange(in CacheKey key, ulong version, long valueOffset, Span<byte> target) =>
+        store.TryReadRange(key.StoreKey, version, valueOffset, target, time.Now);
 
     /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
     /// <param name="key">The key to look up.</param>
-    /// <param name="kept">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
-    public EntryLook Look(in CacheKey key, out KeptEntry kept)
+    /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
+    public EntryLookupResult Lookup(in CacheKey key, out EntryMetadata metadata)
     {
         long now = time.Now;
         var sink = new CopySink(int.MaxValue);
-        kept = default;
-        if (store.Read(key.Entry, now, ref sink) is not ReadStatus.Found) return new EntryLook(EntryState.Absent);
-        kept = KeptEntry.Of(sink.Info, sink.Value!);
-        return LookAt(key, sink, now);
+        metadata = default;
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        metadata = EntryMetadata.From(sink.Info, sink.Value!);
+        return Evaluate(key, sink, now);
     }
 
     /// <summary>Looks up a key's state and metadata without returning the value.</summary>
     /// <param name="key">The key to look up.</param>
-    /// <param name="kept">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
-    public EntryLook Peek(in CacheKey key, out KeptEntry kept)
+    /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
+    public EntryLookupResult Peek(in CacheKey key, out EntryMetadata metadata)
     {
         long now = time.Now;
         var sink = new PrefixSink();
-        kept = default;
-        if (store.Read(key.Entry, now, ref sink) is not ReadStatus.Found) return new EntryLook(EntryState.Absent);
+        metadata = default;
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
         byte[] prefix = sink.Prefix ?? [];
-        kept = KeptEntry.Of(sink.Info, prefix);
-        return LookAt(key, new CopySink(prefix, sink.Info), now) with { Value = default };
+        metadata = EntryMetadata.From(sink.Info, prefix);
+        return Evaluate(key, new CopySink(prefix, sink.Info), now) with { Value = default };
     }
 
     /// <summary>
@@ -116,25 +116,25 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     /// </summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="info">The store's metadata for the entry.</param>
-    /// <param name="longest">The maximum number of bytes to copy.</param>
-    public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int longest = int.MaxValue)
+    /// <param name="maxBytes">The maximum number of bytes to copy.</param>
+    public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int maxBytes = int.MaxValue)
     {
-        var sink = new CopySink(longest);
-        store.Read(key.Entry, time.Now, ref sink);
+        var sink = new CopySink(maxBytes);
+        store.Read(key.StoreKey, time.Now, ref sink);
         info = sink.Info;
         return sink.Value;
     }
 
-    /// <inheritdoc cref="EntryFloors.IsOvertaken"/>
-    public bool IsOvertaken(ulong version, ReadOnlySpan<byte> tags) => floors.IsOvertaken(version, tags);
+    /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
+    public bool IsSuperseded(ulong version, ReadOnlySpan<byte> tags) => watermarks.IsSuperseded(version, tags);
 
     /// <summary>
     /// Returns the stored length of an entry in bytes without copying it, or 0 if the key has no entry.
     /// </summary>
-    public long LengthOf(in CacheKey key)
+    public long GetLength(in CacheKey key)
     {
         var sink = new CopySink(-1);
-        store.Read(key.Entry, time.Now, ref sink);
+        store.Read(key.StoreKey, time.Now, ref sink);
         return sink.Info.Length;
     }
 
@@ -144,22 +144,22 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     /// </summary>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
-    /// <param name="isPlain">Whether the group has no loader, so that it has no stale or negative entries.</param>
-    public bool Shows(scoped in ScannedEntry entry, int slot, bool isPlain)
+    /// <param name="hasNoLoader">Whether the group has no loader, so that it has no stale or negative entries.</param>
+    public bool IsVisible(scoped in ScannedEntry entry, int slot, bool hasNoLoader)
     {
         EntryInfo info = entry.Info;
-        bool needsPrefix = info.Mark && !(isPlain && info.Version > floors.Highest);
-        if (!needsPrefix) return !floors.Hides(info.Version, slot, tags: default);
+        bool needsPrefix = info.IsMarked && !(hasNoLoader && info.Version > watermarks.Highest);
+        if (!needsPrefix) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
             return Peek(new CacheKey(entry.Key.ToArray()), out _).State is EntryState.Found;
         }
 
-        if (!info.Mark) return !floors.Hides(info.Version, slot, tags: default);
+        if (!info.IsMarked) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
         var prefix = EntryPrefix.Read(stored);
-        bool isOverdue = prefix is { RefreshAt: not 0, ExpiresAt: not 0 }
+        bool isStale = prefix is { RefreshAt: not 0, ExpiresAt: not 0 }
             && time.Now >= Math.Max(prefix.RefreshAt, prefix.ExpiresAt);
-        return !prefix.IsAbsent && !isOverdue && !floors.Hides(info.Version, slot, prefix.Tags);
+        return !prefix.IsNegative && !isStale && !watermarks.IsInvalidated(info.Version, slot, prefix.Tags);
     }
 
     /// <summary>
@@ -169,81 +169,81 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="version">The version that was checked, for a conditional removal.</param>
-    public bool IsHidden(scoped in ScannedEntry entry, int slot, out ulong version)
+    public bool IsInvalidated(scoped in ScannedEntry entry, int slot, out ulong version)
     {
         EntryInfo info = entry.Info;
         version = info.Version;
-        if (floors.Hides(version, slot, tags: default)) return true;
-        if (!info.Mark) return false;
+        if (watermarks.IsInvalidated(version, slot, tags: default)) return true;
+        if (!info.IsMarked) return false;
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
-            EntryLook look = Peek(new CacheKey(entry.Key.ToArray()), out _);
-            version = look.Version;
-            return look is { State: EntryState.Absent, Version: > 0 };
+            EntryLookupResult lookup = Peek(new CacheKey(entry.Key.ToArray()), out _);
+            version = lookup.Version;
+            return lookup is { State: EntryState.Absent, Version: > 0 };
         }
 
         version = info.Version;
-        return floors.Hides(version, slot, info.Mark ? EntryPrefix.Read(stored).Tags : default);
+        return watermarks.IsInvalidated(version, slot, info.IsMarked ? EntryPrefix.Read(stored).Tags : default);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private EntryLook LookAt(in CacheKey key, in CopySink sink, long now)
+    private EntryLookupResult Evaluate(in CacheKey key, in CopySink sink, long now)
     {
         EntryInfo info = sink.Info;
-        if (info.Mark) return LookMarked(key, sink, now);
-        return floors.Hides(info.Version, key.Slot, tags: default)
-            ? new EntryLook(EntryState.Absent, Version: info.Version)
-            : new EntryLook(EntryState.Found, sink.Value, info.Flags, info.Version)
+        if (info.IsMarked) return EvaluateWithPrefix(key, sink, now);
+        return watermarks.IsInvalidated(info.Version, key.Slot, tags: default)
+            ? new EntryLookupResult(EntryState.Absent, Version: info.Version)
+            : new EntryLookupResult(EntryState.Found, sink.Value, info.Flags, info.Version)
             {
-                TimeToLive = EntryTimes.Remaining(info.ExpiresAt, now),
-                IsExpired = info.Version <= floors.Expired,
-                CopyFor = CopyLife(info.Idle, info.ExpiresAt, now),
+                TimeToLive = ExpirationPolicy.ToRemaining(info.ExpiresAt, now),
+                IsExpired = info.Version <= watermarks.Expired,
+                NearCacheLifetime = GetNearCacheLifetime(info.TimeToIdle, info.ExpiresAt, now),
             };
     }
 
-    private EntryLook LookMarked(in CacheKey key, in CopySink sink, long now)
+    private EntryLookupResult EvaluateWithPrefix(in CacheKey key, in CopySink sink, long now)
     {
         EntryInfo info = sink.Info;
         var prefix = EntryPrefix.Read(sink.Value!);
-        if (floors.Hides(info.Version, key.Slot, prefix.Tags))
+        if (watermarks.IsInvalidated(info.Version, key.Slot, prefix.Tags))
         {
-            return new EntryLook(EntryState.Absent, Version: info.Version);
+            return new EntryLookupResult(EntryState.Absent, Version: info.Version);
         }
 
-        if (prefix.IsAbsent)
+        if (prefix.IsNegative)
         {
-            return new EntryLook(
-                EntryState.KnownAbsent, Version: info.Version, TimeToLive: EntryTimes.Remaining(info.ExpiresAt, now));
+            return new EntryLookupResult(
+                EntryState.NegativeHit, Version: info.Version, TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
         }
 
         // An entry past its refresh time is still served. An entry past its time to live is served only shortly after a
         // failed load, which postponed the refresh time (stale-if-error).
-        bool isDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
+        bool isRefreshDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
-        bool isOverdue = isDue && expiresAt != 0 && now >= expiresAt;
-        return new EntryLook(
-            isOverdue ? EntryState.Overdue : EntryState.Found,
+        bool isStale = isRefreshDue && expiresAt != 0 && now >= expiresAt;
+        return new EntryLookupResult(
+            isStale ? EntryState.Stale : EntryState.Found,
             sink.Value.AsMemory(prefix.Length),
             info.Flags,
             info.Version,
-            EntryTimes.Remaining(expiresAt, now),
-            isDue && !isOverdue)
+            ExpirationPolicy.ToRemaining(expiresAt, now),
+            isRefreshDue && !isStale)
         {
-            IsExpired = info.Version <= floors.Expired,
-            CopyFor = isDue ? 0 : CopyLife(info.Idle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
+            IsExpired = info.Version <= watermarks.Expired,
+            NearCacheLifetime = isRefreshDue ? 0 : GetNearCacheLifetime(info.TimeToIdle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
         };
     }
 
-    private static byte[] FirstBytes(EntryPin pin)
+    private static byte[] CopyPrefixBytes(EntryPin pin)
     {
         byte[] first = new byte[Math.Min(pin.Info.Length, EntryPrefix.MaxLength)];
         int filled = 0;
         for (int i = 0; filled < first.Length; i++)
         {
-            ReadOnlySpan<byte> piece = pin.Pieces[i].Span;
-            piece = piece[..Math.Min(piece.Length, first.Length - filled)];
-            piece.CopyTo(first.AsSpan(filled));
-            filled += piece.Length;
+            ReadOnlySpan<byte> segment = pin.Segments[i].Span;
+            segment = segment[..Math.Min(segment.Length, first.Length - filled)];
+            segment.CopyTo(first.AsSpan(filled));
+            filled += segment.Length;
         }
 
         return first;
@@ -252,19 +252,19 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
     // Returns how long the entry may stay in a near cache, in milliseconds. Near-cache hits do not reset the owner's
     // idle timer, so the lifetime is at most a third of the time to idle; the next read at the owner then resets the
     // timer.
-    private static long CopyLife(long idle, long endsAt, long now)
+    private static long GetNearCacheLifetime(long timeToIdle, long expiresAt, long now)
     {
-        long life = endsAt == 0
-            ? EntryTimes.CopyLife
-            : Math.Min(EntryTimes.CopyLife, EntryTimes.Remaining(endsAt, now));
-        return idle == 0 ? life : Math.Min(life, Math.Max(1, idle / 3));
+        long lifetime = expiresAt == 0
+            ? ExpirationPolicy.MaxNearCacheLifetime
+            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, ExpirationPolicy.ToRemaining(expiresAt, now));
+        return timeToIdle == 0 ? lifetime : Math.Min(lifetime, Math.Max(1, timeToIdle / 3));
     }
 
     /// <summary>Receives an entry from the store into a new array.</summary>
-    /// <param name="longest">
+    /// <param name="maxBytes">
     /// The maximum number of bytes to copy. For a larger entry, only the metadata is captured.
     /// </param>
-    private struct CopySink(int longest) : IEntrySink
+    private struct CopySink(int maxBytes) : IEntrySink
     {
         public byte[]? Value;
         public EntryInfo Info;
@@ -277,7 +277,7 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         }
 
         public Span<byte> Reserve(scoped in EntryInfo info) =>
-            Value = info.Length <= longest ? GC.AllocateUninitializedArray<byte>((int)info.Length) : null;
+            Value = info.Length <= maxBytes ? GC.AllocateUninitializedArray<byte>((int)info.Length) : null;
 
         public void Commit(scoped in EntryInfo info) => Info = info;
     }
@@ -291,9 +291,9 @@ internal sealed class EntryReader(EntryStore store, EntryFloors floors, Monotoni
         public byte[]? Prefix;
         public EntryInfo Info;
 
-        public static bool TakesFirstBytes => true;
+        public static bool AllowsTruncation => true;
 
-        public Span<byte> Reserve(scoped in EntryInfo info) => Prefix = info.Mark
+        public Span<byte> Reserve(scoped in EntryInfo info) => Prefix = info.IsMarked
             ? GC.AllocateUninitializedArray<byte>((int)Math.Min(info.Length, EntryPrefix.MaxLength))
             : null;
 

@@ -10,13 +10,13 @@ internal enum EntryState : byte
     Found,
 
     /// <summary>The key has a negative cache entry: the loader reported that no value exists.</summary>
-    KnownAbsent,
+    NegativeHit,
 
     /// <summary>
     /// The value's time to live has passed. The value may be served only if reloading fails (stale-if-error).
     /// </summary>
-    Overdue,
+    Stale,
 
     /// <summary>The entry is larger than the lookup's size limit, so its value was not copied.</summary>
-    TooLong,
+    TooLarge,
 }

@@ -12,7 +12,7 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// <summary>
     /// The upper limit on the size of a value, in bytes. The store can still reject a smaller value that does not fit.
     /// </summary>
-    public int LongestValue { get; init; } = StoreOptions.MaxValueBytesLimit;
+    public int MaxValueBytes { get; init; } = StoreOptions.MaxValueBytesLimit;
 
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
@@ -25,41 +25,41 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         in EntryPrefix prefix,
         ReadOnlySpan<byte> value,
         in WriteOptions options,
-        EntryDraft? received = null)
+        UncommittedEntry? received = null)
     {
-        WriteOptions marked = options with { Mark = prefix.IsNeeded };
+        WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
         return received is not null
             ? store.Write(received, marked, time.Now)
-            : WriteStored(key, marked.Mark ? prefix.Before(value) : value, marked);
+            : WriteStored(key, marked.IsMarked ? prefix.Encode(value) : value, marked);
     }
 
     /// <summary>Stores raw bytes that already include the entry's prefix, if it has one.</summary>
     public WriteResult WriteStored(in CacheKey key, ReadOnlySpan<byte> stored, in WriteOptions options) =>
         stored.Length > StoreOptions.MaxValueBytesLimit
             ? new WriteResult(WriteStatus.TooLarge, 0)
-            : store.Write(key.Entry, stored, options, time.Now);
+            : store.Write(key.StoreKey, stored, options, time.Now);
 
     /// <summary>
     /// Removes an entry. If <paramref name="options"/> has a version and an expiration time, the store leaves a
     /// tombstone.
     /// </summary>
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
-        store.Remove(key.Entry, options, time.Now);
+        store.Remove(key.StoreKey, options, time.Now);
 
     /// <summary>
     /// Returns whether a key has neither an entry nor a tombstone. The check attempts a removal at version 1, which
     /// loses against both, and which leaves no tombstone because it has no expiration time.
     /// </summary>
-    public bool IsBlank(in CacheKey key) =>
+    public bool HasNoEntryOrTombstone(in CacheKey key) =>
         Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
 
     /// <summary>
     /// Returns the tombstone watermark for <paramref name="key"/>: the highest version among the tombstones that were
     /// evicted early, for this key or for keys that share its watermark.
     /// </summary>
-    public ulong FloorOf(in CacheKey key) => store.FloorAt(key.Slot % store.Floors);
+    public ulong GetTombstoneWatermark(in CacheKey key) => store.GetWatermark(key.Slot % store.WatermarkCount);
 
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     public WriteResult Expire(in CacheKey key, in WriteOptions options) =>
-        store.Expire(key.Entry, options, time.Now);
+        store.SetExpiration(key.StoreKey, options, time.Now);
 }

@@ -4,9 +4,9 @@ namespace Pinyon.Entries;
 /// Shortens expiration times by a random fraction, so that entries that were stored together do not all expire
 /// together.
 /// </summary>
-/// <param name="part">The maximum fraction to subtract, from 0 to 1.</param>
+/// <param name="maxRatio">The maximum fraction to subtract, from 0 to 1.</param>
 /// <param name="seed">The random seed. Equal seeds produce the same sequence.</param>
-internal sealed class Jitter(double part, ulong seed)
+internal sealed class Jitter(double maxRatio, ulong seed)
 {
     private long _calls;
 
@@ -14,13 +14,13 @@ internal sealed class Jitter(double part, ulong seed)
     /// <returns>The shortened time, which is at least 1 for any positive input.</returns>
     public long Shorten(long milliseconds)
     {
-        if (milliseconds <= 0 || part <= 0)
+        if (milliseconds <= 0 || maxRatio <= 0)
         {
             return milliseconds;
         }
 
         double random = (Mix(seed + (ulong)Interlocked.Increment(ref _calls)) >> 11) * (1.0 / (1UL << 53));
-        return Math.Max(1, milliseconds - (long)(milliseconds * part * random));
+        return Math.Max(1, milliseconds - (long)(milliseconds * maxRatio * random));
     }
 
     // The SplitMix64 mixing function: Steele, Lea and Flood, "Fast splittable pseudorandom number generators" (2014).

@@ -11,7 +11,7 @@ namespace Pinyon.Entries;
 internal static class TagList
 {
     /// <summary>The maximum size of an encoded tag list, in bytes.</summary>
-    public const int MaxLength = 1 + LoadResultRules.MaxTags * (1 + LoadResultRules.MaxTagBytes);
+    public const int MaxLength = 1 + LoadResultValidator.MaxTags * (1 + LoadResultValidator.MaxTagBytes);
 
     /// <summary>
     /// A reserved wildcard tag for entries that have too many tags to store. Removing any tag invalidates an entry that
@@ -21,17 +21,17 @@ internal static class TagList
 
     /// <summary>
     /// A reserved tag that no entry has. Removing this tag raises the expiration watermark,
-    /// <see cref="EntryFloors.Expired"/>.
+    /// <see cref="InvalidationWatermarks.Expired"/>.
     /// </summary>
     public const string Expired = "\0expired";
 
-    public static byte[] Of(IReadOnlyList<string> tags) =>
+    public static byte[] Encode(IReadOnlyList<string> tags) =>
         Pack(tags.Count, tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag)));
 
-    public static byte[] Of(IReadOnlyList<ReadOnlyMemory<byte>> tags) => Pack(tags.Count, tags);
+    public static byte[] Encode(IReadOnlyList<ReadOnlyMemory<byte>> tags) => Pack(tags.Count, tags);
 
     /// <summary>Returns the size in bytes of the encoded tag list at the start of <paramref name="bytes"/>.</summary>
-    public static int LengthOf(ReadOnlySpan<byte> bytes)
+    public static int GetEncodedLength(ReadOnlySpan<byte> bytes)
     {
         int length = 1;
         for (int i = 0; i < bytes[0]; i++)
@@ -46,7 +46,7 @@ internal static class TagList
     /// Returns the next tag and advances <paramref name="rest"/> past it. The caller skips the count byte first, and
     /// calls this method once per tag.
     /// </summary>
-    public static ReadOnlySpan<byte> Next(ref ReadOnlySpan<byte> rest)
+    public static ReadOnlySpan<byte> ReadNext(ref ReadOnlySpan<byte> rest)
     {
         ReadOnlySpan<byte> tag = rest.Slice(1, rest[0]);
         rest = rest[(1 + tag.Length)..];
@@ -54,13 +54,13 @@ internal static class TagList
     }
 
     /// <summary>Decodes a tag list into an array with a copy of each tag.</summary>
-    public static ImmutableArray<ReadOnlyMemory<byte>> ToItems(ReadOnlySpan<byte> list)
+    public static ImmutableArray<ReadOnlyMemory<byte>> Decode(ReadOnlySpan<byte> list)
     {
         var tags = new ReadOnlyMemory<byte>[list[0]];
         ReadOnlySpan<byte> rest = list[1..];
         for (int i = 0; i < tags.Length; i++)
         {
-            tags[i] = Next(ref rest).ToArray();
+            tags[i] = ReadNext(ref rest).ToArray();
         }
 
         return ImmutableCollectionsMarshal.AsImmutableArray(tags);

@@ -10,21 +10,21 @@ namespace Pinyon.Loading;
 internal sealed class Flight(CacheKey key, ulong version)
 {
     // Continuations run synchronously on the thread that completes the load, so that replies to other members are sent
-    // without a thread switch. Local callers may block, so LocalAnswers moves them to another thread first.
+    // without a thread switch. Local callers may block, so LocalRequestHandler moves them to another thread first.
     private readonly TaskCompletionSource<LoadOutcome> _outcome = new();
 
-    private LoaderCall? _call;
+    private LoaderInvocation? _call;
 
     public CacheKey Key => key;
 
     public ulong Version => version;
 
-    public bool HasLanded => _outcome.Task.IsCompleted;
+    public bool IsCompleted => _outcome.Task.IsCompleted;
 
     /// <summary>
     /// The loader invocation that loads this key, possibly with other keys. It is null briefly after the flight starts.
     /// </summary>
-    public LoaderCall? Call
+    public LoaderInvocation? Call
     {
         get => Volatile.Read(ref _call);
         set => Volatile.Write(ref _call, value);
@@ -33,7 +33,7 @@ internal sealed class Flight(CacheKey key, ulong version)
     /// <summary>
     /// The number of callers that are waiting for this load. Guarded by the lock of the key's stripe.
     /// </summary>
-    public int Waiters { get; set; } = 1;
+    public int WaiterCount { get; set; } = 1;
 
     /// <summary>
     /// Whether the result of this load must not be stored, because the key was written, its slot moved, or all callers
@@ -44,9 +44,9 @@ internal sealed class Flight(CacheKey key, ulong version)
     /// <summary>
     /// Whether the load succeeded and its result replaced the key's previous entry. Set before the flight completes.
     /// </summary>
-    public bool IsKept { get; set; }
+    public bool IsStored { get; set; }
 
-    public Task<LoadOutcome> WhenLanded => _outcome.Task;
+    public Task<LoadOutcome> Completion => _outcome.Task;
 
-    public void Land(LoadOutcome outcome) => _outcome.TrySetResult(outcome);
+    public void Complete(LoadOutcome outcome) => _outcome.TrySetResult(outcome);
 }

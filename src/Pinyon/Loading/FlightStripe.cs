@@ -7,7 +7,7 @@ internal sealed class FlightStripe
 {
     private readonly Dictionary<CacheKey, Flight> _flights = [];
 
-    public Lock Gate { get; } = new();
+    public Lock Lock { get; } = new();
 
     public Flight? FindLocked(in CacheKey key) => _flights.GetValueOrDefault(key);
 
@@ -26,11 +26,11 @@ internal sealed class FlightStripe
     }
 
     /// <inheritdoc cref="FlightTable.DetachWhere"/>
-    public void DetachLocked(Predicate<CacheKey> isMeant)
+    public void DetachLocked(Predicate<CacheKey> predicate)
     {
         foreach ((CacheKey key, Flight flight) in _flights)
         {
-            if (isMeant(key))
+            if (predicate(key))
             {
                 flight.IsDetached = true;
                 _flights.Remove(key);
@@ -44,7 +44,7 @@ internal sealed class FlightStripe
     /// </summary>
     public void RemoveLocked(Flight flight)
     {
-        if (_flights.TryGetValue(flight.Key, out Flight? present) && present == flight)
+        if (_flights.TryGetValue(flight.Key, out Flight? current) && current == flight)
         {
             _flights.Remove(flight.Key);
         }

@@ -8,11 +8,11 @@ namespace Pinyon.Loading;
 /// </remarks>
 internal sealed class FlightTable
 {
-    private const int Count = 64;
+    private const int StripeCount = 64;
 
-    private readonly FlightStripe[] _stripes = [.. Enumerable.Range(0, Count).Select(_ => new FlightStripe())];
+    private readonly FlightStripe[] _stripes = [.. Enumerable.Range(0, StripeCount).Select(_ => new FlightStripe())];
 
-    public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (Count - 1)];
+    public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (StripeCount - 1)];
 
     /// <summary>
     /// Detaches all loads in progress after a clear or a tag removal, so that their results are not stored.
@@ -20,14 +20,14 @@ internal sealed class FlightTable
     public void DetachAll() => DetachWhere(static _ => true);
 
     /// <summary>Detaches the loads in progress for the matching keys, so that their results are not stored.</summary>
-    /// <param name="isMeant">
+    /// <param name="predicate">
     /// Selects the keys. It runs under a stripe lock, so it must be fast and must not call into this table.
     /// </param>
-    public void DetachWhere(Predicate<CacheKey> isMeant)
+    public void DetachWhere(Predicate<CacheKey> predicate)
     {
         foreach (FlightStripe stripe in _stripes)
         {
-            lock (stripe.Gate) stripe.DetachLocked(isMeant);
+            lock (stripe.Lock) stripe.DetachLocked(predicate);
         }
     }
 }

@@ -7,8 +7,8 @@ namespace Pinyon.Loading;
 internal interface IFlightObserver
 {
     /// <summary>Called after a load's result has been stored, and before the waiting callers receive it.</summary>
-    void Landed(Flight flight);
+    void OnStored(Flight flight);
 
     /// <summary>Called after all flights of one loader invocation have completed.</summary>
-    void Ended(IReadOnlyList<Flight> flights);
+    void OnCompleted(IReadOnlyList<Flight> flights);
 }

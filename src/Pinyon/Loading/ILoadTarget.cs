@@ -1,7 +1,7 @@
 namespace Pinyon.Loading;
 
 /// <summary>
-/// The storage that read-through loading checks and fills. All methods except <see cref="LookOld"/> are called under
+/// The storage that read-through loading checks and fills. All methods except <see cref="LookupStale"/> are called under
 /// the key's stripe lock.
 /// </summary>
 internal interface ILoadTarget
@@ -13,13 +13,13 @@ internal interface ILoadTarget
     /// Returns the cached value or cached "not found" result for <paramref name="key"/>, or null if the key must be
     /// loaded.
     /// </summary>
-    LoadOutcome? Look(in CacheKey key);
+    LoadOutcome? Lookup(in CacheKey key);
 
     /// <summary>
     /// Returns the value to serve when a load fails or times out, including an expired value within its stale-if-error
     /// period. Returns null if there is none.
     /// </summary>
-    LoadOutcome? LookOld(in CacheKey key);
+    LoadOutcome? LookupStale(in CacheKey key);
 
     /// <summary>
     /// Returns whether <paramref name="key"/> has a valid entry that is old enough for a background refresh.
@@ -33,9 +33,9 @@ internal interface ILoadTarget
     /// <param name="key">The key that was loaded.</param>
     /// <param name="version">The version that was issued when the load started.</param>
     /// <param name="result">The loader's result.</param>
-    /// <param name="keep">
+    /// <param name="shouldStore">
     /// False if the load was detached, for example by a write, so that the result must not be stored.
     /// </param>
     /// <returns>The outcome for the waiting callers.</returns>
-    LoadOutcome Take(in CacheKey key, ulong version, LoadResult result, bool keep);
+    LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore);
 }

@@ -3,13 +3,13 @@ using System.Text;
 namespace Pinyon.Loading;
 
 /// <summary>The outcome of a load, which is shared by all callers that waited for it.</summary>
-/// <param name="Kind">The status with which the load completed.</param>
+/// <param name="Status">The status with which the load completed.</param>
 /// <param name="Value">The loaded value or, if the load failed, the error message in UTF-8.</param>
 /// <param name="Flags">The application-defined flags that the loader returned.</param>
 /// <param name="Version">The version of the loaded entry.</param>
 /// <param name="TimeToLive">The remaining time to live in milliseconds, or 0 if the entry does not expire.</param>
 internal sealed record LoadOutcome(
-    LoadKind Kind,
+    LoadStatus Status,
     ReadOnlyMemory<byte> Value = default,
     uint Flags = 0,
     ulong Version = 0,
@@ -19,20 +19,20 @@ internal sealed record LoadOutcome(
     /// The maximum length of a loader's error message, in characters. Longer messages, such as a server's whole error
     /// page, are truncated.
     /// </summary>
-    private const int MaxMessage = 1000;
+    private const int MaxMessageLength = 1000;
 
-    public static LoadOutcome NotFound { get; } = new(LoadKind.NotFound);
+    public static LoadOutcome NotFound { get; } = new(LoadStatus.NotFound);
 
-    public static LoadOutcome TimedOut { get; } = new(LoadKind.TimedOut);
+    public static LoadOutcome TimedOut { get; } = new(LoadStatus.TimedOut);
 
-    public static LoadOutcome Busy { get; } = new(LoadKind.Busy);
+    public static LoadOutcome Busy { get; } = new(LoadStatus.Busy);
 
     // Creates a failed outcome. The message is truncated without splitting a surrogate pair, and invalid characters are
     // replaced when it is encoded as UTF-8.
     public static LoadOutcome Failed(string message)
     {
-        int length = Math.Min(message.Length, MaxMessage);
+        int length = Math.Min(message.Length, MaxMessageLength);
         length -= length < message.Length && char.IsHighSurrogate(message[length - 1]) ? 1 : 0;
-        return new LoadOutcome(LoadKind.Failed, Encoding.UTF8.GetBytes(message[..length]));
+        return new LoadOutcome(LoadStatus.Failed, Encoding.UTF8.GetBytes(message[..length]));
     }
 }

@@ -13,7 +13,7 @@ namespace Pinyon;
 public readonly record struct HostPort(string Host, int Port)
 {
     /// <summary>The maximum length of a DNS name, in characters.</summary>
-    private const int MaxHost = 253;
+    private const int MaxHostLength = 253;
 
     /// <summary>Parses an address of the form <c>host:port</c> or <c>[IPv6 address]:port</c>.</summary>
     /// <param name="text">The text to parse.</param>
@@ -23,7 +23,7 @@ public readonly record struct HostPort(string Host, int Port)
     {
         result = default;
         int colon = text?.LastIndexOf(':') ?? -1;
-        if (colon is <= 0 or > MaxHost || !TryParsePort(text.AsSpan(colon + 1), out int port))
+        if (colon is <= 0 or > MaxHostLength || !TryParsePort(text.AsSpan(colon + 1), out int port))
         {
             return false;
         }
@@ -33,8 +33,8 @@ public readonly record struct HostPort(string Host, int Port)
         host = bracketed ? host[1..^1] : host;
 
         // Check the characters first, because Uri.CheckHostName also accepts characters that are invalid in a URL.
-        bool isPlain = host.All(static letter => char.IsAsciiLetterOrDigit(letter) || "-._:%".Contains(letter));
-        UriHostNameType kind = isPlain ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
+        bool hasValidCharacters = host.All(static character => char.IsAsciiLetterOrDigit(character) || "-._:%".Contains(character));
+        UriHostNameType kind = hasValidCharacters ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
         if (kind is UriHostNameType.Unknown or UriHostNameType.Basic) return false;
         if (bracketed != (kind is UriHostNameType.IPv6)) return false;
 

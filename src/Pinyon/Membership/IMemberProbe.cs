@@ -13,5 +13,5 @@ internal interface IMemberProbe
     /// The member, with its name and run ID. Null if nothing replied within two seconds, or if the node at that address
     /// is not a member of this cluster.
     /// </returns>
-    ValueTask<Member?> AskAsync(HostPort address, CancellationToken cancellationToken);
+    ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken);
 }

@@ -20,7 +20,7 @@ public sealed record Member
     public const int MaxWeight = 100;
 
     /// <summary>The version of the peer protocol that this library implements.</summary>
-    internal const int CurrentProtocol = 1;
+    internal const int CurrentProtocolVersion = 1;
 
     /// <summary>The maximum length of a member name, in characters.</summary>
     internal const int MaxNameLength = 255;
@@ -46,12 +46,12 @@ public sealed record Member
         ArgumentOutOfRangeException.ThrowIfGreaterThan(name.Length, MaxNameLength, nameof(name));
         ArgumentOutOfRangeException.ThrowIfNegative(weight);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(weight, MaxWeight);
-        if (StrictUtf8.FaultOf(name) is { } fault)
+        if (StrictUtf8.GetValidationError(name) is { } error)
         {
-            throw new ArgumentException($"The name {fault}.", nameof(name));
+            throw new ArgumentException($"The name {error}.", nameof(name));
         }
 
-        if (!IsName(name))
+        if (!IsValidName(name))
         {
             throw new ArgumentException(
                 "A member name must not contain U+FFFD, which indicates text that was decoded incorrectly.",
@@ -85,7 +85,7 @@ public sealed record Member
     /// means that the member has restarted with an empty cache. The default, 0, means that the membership provider does
     /// not know it, as with a static list.
     /// </summary>
-    internal ulong Instance { get; init; }
+    internal ulong RunId { get; init; }
 
     /// <summary>
     /// The member's liveness according to the membership provider. The default is <see cref="MemberState.Alive"/>.
@@ -98,38 +98,38 @@ public sealed record Member
     public string Zone { get; init; } = "";
 
     /// <summary>The highest version of the peer protocol that the member supports.</summary>
-    internal int Protocol { get; init; } = CurrentProtocol;
+    internal int ProtocolVersion { get; init; } = CurrentProtocolVersion;
 
     /// <summary>
     /// The addresses at which clients reach the member, by protocol name: <c>http</c>, <c>grpc</c> or <c>resp</c>.
     /// Empty if the membership provider does not know them. Other members use <see cref="Address"/> instead.
     /// </summary>
-    internal ImmutableSortedDictionary<string, HostPort> Doors { get; init; } =
+    internal ImmutableSortedDictionary<string, HostPort> ClientEndpoints { get; init; } =
         ImmutableSortedDictionary<string, HostPort>.Empty;
 
     /// <summary>
     /// Whether slots are assigned to the member, which requires that it is alive or suspect and has a weight above 0.
     /// </summary>
-    public bool OwnsSlots => IsLiving && Weight > 0;
+    public bool OwnsSlots => IsLive && Weight > 0;
 
     /// <summary>Whether the member is alive or suspect, as opposed to dead or departed.</summary>
-    internal bool IsLiving => State is MemberState.Alive or MemberState.Suspect;
+    internal bool IsLive => State is MemberState.Alive or MemberState.Suspect;
 
     /// <inheritdoc/>
     public bool Equals(Member? other) =>
         other is not null
-        && Name == other.Name && Address == other.Address && Weight == other.Weight && Instance == other.Instance
-        && State == other.State && Zone == other.Zone && Protocol == other.Protocol
-        && Doors.SequenceEqual(other.Doors);
+        && Name == other.Name && Address == other.Address && Weight == other.Weight && RunId == other.RunId
+        && State == other.State && Zone == other.Zone && ProtocolVersion == other.ProtocolVersion
+        && ClientEndpoints.SequenceEqual(other.ClientEndpoints);
 
     /// <inheritdoc/>
-    public override int GetHashCode() => HashCode.Combine(Name, Address, Weight, Instance);
+    public override int GetHashCode() => HashCode.Combine(Name, Address, Weight, RunId);
 
     /// <summary>
     /// Returns true if the text is a valid member name: not blank, at most 255 characters long, and valid Unicode
     /// without U+FFFD.
     /// </summary>
-    internal static bool IsName(string text) =>
+    internal static bool IsValidName(string text) =>
         text.Length <= MaxNameLength
         && !string.IsNullOrWhiteSpace(text)
         && !text.EnumerateRunes().Contains(Rune.ReplacementChar);

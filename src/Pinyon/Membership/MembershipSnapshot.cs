@@ -5,7 +5,7 @@ namespace Pinyon;
 /// <summary>An immutable list of the cluster's members at one point in time, sorted by name.</summary>
 public sealed class MembershipSnapshot
 {
-    private readonly Lazy<MembershipSnapshot?> _owners;
+    private readonly Lazy<MembershipSnapshot?> _slotOwners;
 
     /// <summary>Creates a snapshot from a set of members.</summary>
     /// <param name="members">The members, in any order. Members that have left or are dead may be included.</param>
@@ -15,7 +15,7 @@ public sealed class MembershipSnapshot
     public MembershipSnapshot(IEnumerable<Member> members)
     {
         Members = [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
-        _owners = new Lazy<MembershipSnapshot?>(FindOwners);
+        _slotOwners = new Lazy<MembershipSnapshot?>(FindSlotOwners);
         if (Members.IsEmpty) throw new ArgumentException("A cluster needs at least one member.", nameof(members));
         for (int i = 1; i < Members.Length; i++)
         {
@@ -33,10 +33,10 @@ public sealed class MembershipSnapshot
     /// A snapshot of only the members that own slots, or null if there are none. Suspect members appear as alive,
     /// because suspicion does not affect ownership.
     /// </summary>
-    internal MembershipSnapshot? Owners => _owners.Value;
+    internal MembershipSnapshot? SlotOwners => _slotOwners.Value;
 
     /// <summary>The lite members: those that are alive or suspect, but have weight 0 and so own no slots.</summary>
-    internal IEnumerable<Member> Guests => Members.Where(member => member is { IsLiving: true, OwnsSlots: false });
+    internal IEnumerable<Member> LiteMembers => Members.Where(member => member is { IsLive: true, OwnsSlots: false });
 
     /// <summary>
     /// Returns the index in <see cref="Members"/> of the member with the given name, or -1 if there is none.
@@ -60,7 +60,7 @@ public sealed class MembershipSnapshot
         return -1;
     }
 
-    private MembershipSnapshot? FindOwners()
+    private MembershipSnapshot? FindSlotOwners()
     {
         Member[] owners =
             [.. Members.Where(member => member.OwnsSlots).Select(member => member with { State = MemberState.Alive })];

@@ -16,7 +16,7 @@ namespace Pinyon;
 /// </code>
 /// </example>
 /// <param name="members">The initial members, in any order.</param>
-public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
+public sealed class MutableMembership(IEnumerable<Member> members) : IMembershipProvider
 {
     private readonly Lock _lock = new();
     private MembershipSnapshot _current = new(members);
@@ -62,11 +62,11 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
                 continue;
             }
 
-            await WhenAsync(changed).WaitAsync(cancellationToken);
+            await AwaitOnContextAsync(changed).WaitAsync(cancellationToken);
         }
     }
 
     // Wraps the signal in an await so that it resumes on the caller's synchronization context. Calling WaitAsync
     // directly on the signal would always go through the thread pool.
-    private static async Task WhenAsync(Task signal) => await signal;
+    private static async Task AwaitOnContextAsync(Task signal) => await signal;
 }

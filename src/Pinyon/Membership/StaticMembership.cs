@@ -10,7 +10,7 @@ namespace Pinyon;
 /// </code>
 /// </example>
 /// <param name="members">All members, including this node, in any order.</param>
-public sealed class StaticMembership(IEnumerable<Member> members) : IMembership
+public sealed class StaticMembership(IEnumerable<Member> members) : IMembershipProvider
 {
     /// <inheritdoc/>
     public MembershipSnapshot Current { get; } = new(members);

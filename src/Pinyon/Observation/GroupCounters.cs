@@ -6,32 +6,32 @@ namespace Pinyon.Observation;
 /// </summary>
 internal sealed class GroupCounters
 {
-    public Counter Gets { get; } = new();
+    public StripedCounter Gets { get; } = new();
 
-    public Counter Hits { get; } = new();
+    public StripedCounter Hits { get; } = new();
 
     /// <summary>
     /// The number of reads served from an L1 cache. The statistics report each as both a get and a hit.
     /// </summary>
-    public Counter FirstLevelHits { get; } = new();
+    public StripedCounter L1Hits { get; } = new();
 
     /// <summary>
     /// The number of loads for which the caller ran its own factory. The statistics report each as both a requested and
     /// a started load.
     /// </summary>
-    public Counter FactoryCalls { get; } = new();
+    public StripedCounter FactoryCalls { get; } = new();
 
-    public Counter Loads { get; } = new();
+    public StripedCounter Loads { get; } = new();
 
-    public Counter LoadsDeduplicated { get; } = new();
+    public StripedCounter LoadsDeduplicated { get; } = new();
 
-    public Counter LocalLoads { get; } = new();
+    public StripedCounter LocalLoads { get; } = new();
 
-    public Counter LocalLoadErrors { get; } = new();
+    public StripedCounter LocalLoadErrors { get; } = new();
 
-    public Counter PeerLoads { get; } = new();
+    public StripedCounter PeerLoads { get; } = new();
 
-    public Counter PeerErrors { get; } = new();
+    public StripedCounter PeerErrors { get; } = new();
 
-    public Counter ServerRequests { get; } = new();
+    public StripedCounter ServerRequests { get; } = new();
 }

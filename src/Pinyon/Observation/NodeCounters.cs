@@ -6,27 +6,27 @@ namespace Pinyon.Observation;
 /// </summary>
 internal sealed class NodeCounters
 {
-    public Counter PeerCalls { get; } = new();
+    public StripedCounter PeerCalls { get; } = new();
 
-    public Counter PeerErrors { get; } = new();
+    public StripedCounter PeerErrors { get; } = new();
 
-    public Counter PeerRequests { get; } = new();
+    public StripedCounter PeerRequests { get; } = new();
 
-    public Counter OtherRings { get; } = new();
+    public StripedCounter RingMismatches { get; } = new();
 
-    public Counter Moved { get; } = new();
+    public StripedCounter Redirects { get; } = new();
 
-    public Counter Late { get; } = new();
+    public StripedCounter WritesPastDeadline { get; } = new();
 
-    public Counter LeaseWaits { get; } = new();
+    public StripedCounter LeaseWaits { get; } = new();
 
-    public Counter MembershipFaults { get; } = new();
+    public StripedCounter MembershipErrors { get; } = new();
 
     /// <summary>
     /// The number of requests from other members for groups that this node does not have. It is reported only in the
     /// log.
     /// </summary>
-    public Counter MissingGroups { get; } = new();
+    public StripedCounter MissingGroups { get; } = new();
 
     /// <summary>
     /// The name of the most recently requested group that this node does not have, truncated and escaped for logging.

@@ -29,11 +29,11 @@ internal sealed class NodeMeter : IDisposable
     };
 
     private readonly Meter _meter;
-    private readonly bool _isOwner;
-    private readonly Histogram<double> _requests;
-    private readonly Histogram<double> _calls;
-    private readonly Histogram<double> _answers;
-    private readonly string _node;
+    private readonly bool _ownsMeter;
+    private readonly Histogram<double> _requestDuration;
+    private readonly Histogram<double> _peerCallDuration;
+    private readonly Histogram<double> _peerRequestDuration;
+    private readonly string _nodeName;
     private readonly TimeProvider _time;
 
     /// <summary>Creates the duration histograms for one node.</summary>
@@ -42,91 +42,91 @@ internal sealed class NodeMeter : IDisposable
     /// <param name="time">The time provider for measuring durations.</param>
     public NodeMeter(IMeterFactory? factory, string node, TimeProvider time)
     {
-        _node = node;
+        _nodeName = node;
         _time = time;
-        _isOwner = factory is null;
+        _ownsMeter = factory is null;
         _meter = factory?.Create(new MeterOptions(Name)) ?? new Meter(Name);
-        _requests = Duration("pinyon.request.duration", "Duration of cache requests from this node's callers.");
-        _calls = Duration(
+        _requestDuration = CreateDurationHistogram("pinyon.request.duration", "Duration of cache requests from this node's callers.");
+        _peerCallDuration = CreateDurationHistogram(
             "pinyon.peer.call.duration", "Duration of calls to other members, from sending to receiving the reply.");
-        _answers = Duration(
+        _peerRequestDuration = CreateDurationHistogram(
             "pinyon.peer.request.duration", "Time that this node takes to handle requests from other members.");
     }
 
     /// <summary>
     /// Whether a metrics or tracing listener is attached, so that calls to other members must be measured.
     /// </summary>
-    public bool WatchesCalls => _calls.Enabled || Activities.HasListeners();
+    public bool IsMeasuringPeerCalls => _peerCallDuration.Enabled || Activities.HasListeners();
 
     /// <summary>Starts measuring and tracing a cache request from a caller of this node.</summary>
     /// <returns>
     /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
     /// </returns>
-    public RequestWatch? Request(string operation, string group)
+    public RequestMeasurement? StartRequest(string operation, string group)
     {
-        if (!_requests.Enabled && !Activities.HasListeners()) return null;
+        if (!_requestDuration.Enabled && !Activities.HasListeners()) return null;
         Activity? activity = Activities.StartActivity($"{operation} {group}");
-        return Watch(_requests, activity, operation, ("pinyon.group", group));
+        return StartMeasurement(_requestDuration, activity, operation, ("pinyon.group", group));
     }
 
-    /// <inheritdoc cref="Request(string, string)"/>
-    public RequestWatch? Request<T>(T operation, string group, string suffix = "")
+    /// <inheritdoc cref="StartRequest(string, string)"/>
+    public RequestMeasurement? StartRequest<T>(T operation, string group, string suffix = "")
         where T : struct, Enum =>
-        _requests.Enabled || Activities.HasListeners()
-            ? Request(SnakeCase<T>.Of(operation) + suffix, group)
+        _requestDuration.Enabled || Activities.HasListeners()
+            ? StartRequest(SnakeCase<T>.Of(operation) + suffix, group)
             : null;
 
     /// <summary>Starts measuring and tracing an outgoing call to another member.</summary>
     /// <returns>
     /// The measurement, which must be disposed when the call completes, or null if no listener is attached.
     /// </returns>
-    public RequestWatch? Call<T>(T operation, string member)
+    public RequestMeasurement? StartPeerCall<T>(T operation, string member)
         where T : struct, Enum
     {
-        if (!WatchesCalls) return null;
+        if (!IsMeasuringPeerCalls) return null;
         string name = SnakeCase<T>.Of(operation);
         Activity? activity = Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
-        return Watch(_calls, activity, name, ("pinyon.member", member));
+        return StartMeasurement(_peerCallDuration, activity, name, ("pinyon.member", member));
     }
 
     /// <summary>Starts measuring and tracing an incoming request from another member.</summary>
     /// <param name="operation">The requested operation.</param>
     /// <param name="group">The name of the cache group.</param>
-    /// <param name="trace">The sender's W3C <c>traceparent</c>, or null if the request is not traced.</param>
+    /// <param name="traceParent">The sender's W3C <c>traceparent</c>, or null if the request is not traced.</param>
     /// <returns>
     /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
     /// </returns>
-    public RequestWatch? Answer<T>(T operation, string group, string? trace)
+    public RequestMeasurement? StartPeerRequest<T>(T operation, string group, string? traceParent)
         where T : struct, Enum
     {
-        if (!_answers.Enabled && (trace is null || !Activities.HasListeners())) return null;
+        if (!_peerRequestDuration.Enabled && (traceParent is null || !Activities.HasListeners())) return null;
         string name = SnakeCase<T>.Of(operation);
-        Activity? activity = ActivityContext.TryParse(trace, null, isRemote: true, out ActivityContext sender)
+        Activity? activity = ActivityContext.TryParse(traceParent, null, isRemote: true, out ActivityContext sender)
             ? Activities.StartActivity($"{name} {group}", ActivityKind.Server, sender)
             : null;
-        return Watch(_answers, activity, name, ("pinyon.group", group));
+        return StartMeasurement(_peerRequestDuration, activity, name, ("pinyon.group", group));
     }
 
     /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>
-    public NodeInstruments Observe(IObservedNode node) => new(_meter, _node, new NodeReadings(node, _time));
+    public NodeInstruments CreateInstruments(INodeStatisticsSource node) => new(_meter, _nodeName, new StatisticsSnapshotCache(node, _time));
 
     public void Dispose()
     {
-        if (_isOwner) _meter.Dispose();
+        if (_ownsMeter) _meter.Dispose();
     }
 
-    private Histogram<double> Duration(string name, string description) =>
+    private Histogram<double> CreateDurationHistogram(string name, string description) =>
         _meter.CreateHistogram(name, unit: "s", description, tags: null, Boundaries);
 
-    private RequestWatch Watch(
+    private RequestMeasurement StartMeasurement(
         Histogram<double> duration, Activity? activity, string operation, (string Key, string Value) subject)
     {
         TagList tags = new()
         {
-            { "pinyon.node", _node },
+            { "pinyon.node", _nodeName },
             { subject.Key, subject.Value },
             { "pinyon.operation", operation },
         };
-        return new RequestWatch(duration, activity, tags, _time);
+        return new RequestMeasurement(duration, activity, tags, _time);
     }
 }

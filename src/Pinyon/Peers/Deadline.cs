@@ -3,17 +3,17 @@ namespace Pinyon.Peers;
 /// <summary>The point in time by which a request must be answered, measured on the monotonic clock.</summary>
 internal readonly struct Deadline
 {
-    private static readonly TimeSpan WayBack = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxReplyReserve = TimeSpan.FromMilliseconds(100);
 
     private readonly TimeProvider _time;
     private readonly long _start;
-    private readonly TimeSpan _length;
+    private readonly TimeSpan _timeout;
 
-    private Deadline(TimeProvider time, TimeSpan length)
+    private Deadline(TimeProvider time, TimeSpan timeout)
     {
         _time = time;
         _start = time.GetTimestamp();
-        _length = length;
+        _timeout = timeout;
     }
 
     /// <summary>The time left until the deadline, or zero if the deadline has passed.</summary>
@@ -21,8 +21,8 @@ internal readonly struct Deadline
     {
         get
         {
-            TimeSpan left = _length - _time.GetElapsedTime(_start);
-            return left > TimeSpan.Zero ? left : TimeSpan.Zero;
+            TimeSpan remaining = _timeout - _time.GetElapsedTime(_start);
+            return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
         }
     }
 
@@ -30,15 +30,15 @@ internal readonly struct Deadline
     /// How long the key's owner may wait on behalf of the request: <see cref="Remaining"/> minus 10 percent (at most
     /// 100 ms). The reserve gives a "timed out" reply time to reach the caller before the deadline.
     /// </summary>
-    public TimeSpan Patience
+    public TimeSpan WaitTimeout
     {
         get
         {
-            TimeSpan left = Remaining;
-            TimeSpan tenth = left / 10;
-            return left - (tenth < WayBack ? tenth : WayBack);
+            TimeSpan remaining = Remaining;
+            TimeSpan tenth = remaining / 10;
+            return remaining - (tenth < MaxReplyReserve ? tenth : MaxReplyReserve);
         }
     }
 
-    public static Deadline After(TimeSpan length, TimeProvider time) => new(time, length);
+    public static Deadline After(TimeSpan timeout, TimeProvider time) => new(time, timeout);
 }

@@ -10,7 +10,7 @@ internal interface IPeer : IDisposable
     /// No valid reply arrived. <see cref="PeerException.Failure"/> gives the reason.
     /// </exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
-    ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
+    ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>
     /// Closes the connections and fails pending requests as <see cref="PeerFailure.Unreachable"/>. The default

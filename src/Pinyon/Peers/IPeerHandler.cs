@@ -14,12 +14,12 @@ internal interface IPeerHandler
     /// This node's invalidation watermarks for each group. They are sent to each member that connects, so that the
     /// member learns of clears that it missed.
     /// </summary>
-    IEnumerable<PeerFloors> Floors => [];
+    IEnumerable<GroupWatermarks> Watermarks => [];
 
     /// <summary>
     /// Applies invalidation watermarks received from a connecting member, which sends them before its first request.
     /// </summary>
-    void Cleared(PeerFloors floors)
+    void OnWatermarksReceived(GroupWatermarks watermarks)
     {
     }
 
@@ -27,5 +27,5 @@ internal interface IPeerHandler
     /// Executes a request from another member on this node and returns the reply. The request is never forwarded to a
     /// third node.
     /// </summary>
-    ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken);
+    ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken);
 }

@@ -18,24 +18,24 @@ internal interface IPeerObserver
     /// This node's invalidation watermarks for each group. They are sent to the member before the first request, so
     /// that the member learns of clears that it missed.
     /// </summary>
-    IEnumerable<PeerFloors> Floors => [];
+    IEnumerable<GroupWatermarks> Watermarks => [];
 
     /// <summary>
     /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
     /// connection.
     /// </summary>
-    void Opened(PeerHello hello);
+    void OnConnected(PeerHello hello);
 
     /// <summary>
     /// Called with the invalidation watermarks of one group, which the member sends before its first reply.
     /// </summary>
-    void Cleared(PeerFloors floors)
+    void OnWatermarksReceived(GroupWatermarks watermarks)
     {
     }
 
     /// <summary>Called when the member has replied to a request.</summary>
-    void Replied(PeerReply reply);
+    void OnReply(PeerReply reply);
 
     /// <summary>Called when a request to the member has failed without a valid reply.</summary>
-    void Failed(PeerException fault);
+    void OnFailure(PeerException exception);
 }

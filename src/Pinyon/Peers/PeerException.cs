@@ -12,13 +12,13 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     public PeerFailure Failure { get; } = failure;
 
     /// <summary>Whether the peer failed to respond in time to a connection attempt or a keep-alive ping.</summary>
-    public bool IsSilence => InnerException is TimeoutException;
+    public bool IsUnresponsive => InnerException is TimeoutException;
 
     /// <summary>
     /// Whether the connection was refused. Nothing listens at the peer's address, so its process has exited and cannot
     /// apply any request that was sent earlier.
     /// </summary>
-    public bool IsGone => InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+    public bool IsConnectionRefused => InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
     /// <summary>
     /// Whether the failure occurred before a connection was established, so that the peer has certainly not received
@@ -30,5 +30,5 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// Whether the request was sent and the failure occurred while receiving the reply. The peer may have executed the
     /// request.
     /// </summary>
-    public bool WasOfReply { get; init; }
+    public bool IsReplyFailure { get; init; }
 }

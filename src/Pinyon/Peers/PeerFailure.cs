@@ -11,7 +11,7 @@ internal enum PeerFailure : byte
 
     /// <summary>
     /// The request exceeded this node's or the member's message size limit, or the reply exceeded the member's limit. A
-    /// reply that exceeds this node's limit is reported as <see cref="Broken"/> instead.
+    /// reply that exceeds this node's limit is reported as <see cref="InvalidMessage"/> instead.
     /// </summary>
     TooLarge,
 
@@ -19,12 +19,12 @@ internal enum PeerFailure : byte
     /// A message was malformed, the other side speaks a different protocol, or the member failed while handling the
     /// request.
     /// </summary>
-    Broken,
+    InvalidMessage,
 
     /// <summary>
     /// The request was rejected because too many requests are queued for the peer, or because either node timed out
     /// waiting for its message budget. Nothing was changed, unless the budget was needed for the reply (see
-    /// <see cref="PeerException.WasOfReply"/>).
+    /// <see cref="PeerException.IsReplyFailure"/>).
     /// </summary>
     Busy,
 }

@@ -19,7 +19,7 @@ namespace Pinyon.Peers;
 /// The condition that the existing entry must satisfy. Never <see cref="Condition.IfNewer"/>, which only the owner uses
 /// internally.
 /// </param>
-/// <param name="Expected">
+/// <param name="ExpectedVersion">
 /// The version that <see cref="Condition.IfVersion"/> requires or, in a get, the version that the sender already has.
 /// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
 /// </param>
@@ -30,7 +30,7 @@ internal readonly record struct PeerItem(
     uint Flags = 0,
     long TimeToLive = 0,
     Condition When = Condition.Always,
-    ulong Expected = 0)
+    ulong ExpectedVersion = 0)
 {
     /// <summary>The maximum number of tags on one entry.</summary>
     public const int MaxTags = 16;
@@ -56,9 +56,9 @@ internal readonly record struct PeerItem(
     /// are broadcast to all members, the version at or below which entries must be invalidated. Null for other
     /// operations.
     /// </summary>
-    public PeerState? State
+    public PeerEntryState? State
     {
-        get => _detail as PeerState;
+        get => _detail as PeerEntryState;
         init => _detail = value;
     }
 

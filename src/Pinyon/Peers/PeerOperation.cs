@@ -11,7 +11,7 @@ internal enum PeerOperation : byte
     Get,
 
     /// <summary>
-    /// Looks up keys and loads the missing ones, waiting for the loads for up to <see cref="PeerHeader.Wait"/>
+    /// Looks up keys and loads the missing ones, waiting for the loads for up to <see cref="PeerHeader.WaitMilliseconds"/>
     /// milliseconds.
     /// </summary>
     Load,
@@ -41,7 +41,7 @@ internal enum PeerOperation : byte
     /// Sent by an owner to a lease holder to invalidate the near-cache entries for the given keys, or for the whole
     /// group if the request has no keys.
     /// </summary>
-    Revoke,
+    Invalidate,
 
     /// <summary>
     /// Sends entries with their versions from an owner to a replica. If the replica already has a higher version of an
@@ -53,7 +53,7 @@ internal enum PeerOperation : byte
     /// Renews the read lease that lets the sender serve entries from its near cache. The request has no items, and its
     /// group is ignored.
     /// </summary>
-    Renew,
+    RenewReadLease,
 
     /// <summary>
     /// Atomically reads, modifies and writes one entry at its owner. The single item's <see cref="PeerUpdate"/>
@@ -74,16 +74,16 @@ internal enum PeerOperation : byte
 
     /// <summary>
     /// Sent by a member that wants to import the slots assigned to it. The reply lists which of those slots the
-    /// receiver currently owns. The single item is an encoded <c>SlotTake</c>.
+    /// receiver currently owns. The single item is an encoded <c>ImportRequest</c>.
     /// </summary>
-    Take,
+    ImportSlots,
 
     /// <summary>
     /// Offers slots to the receiver or, once the receiver has all their entries, transfers their ownership. The single
-    /// item is an encoded <c>SlotGive</c>. A receiver that is leaving the cluster declines with
+    /// item is an encoded <c>MigrationRequest</c>. A receiver that is leaving the cluster declines with
     /// <see cref="PeerStatus.NotFound"/>.
     /// </summary>
-    Give,
+    MigrateSlots,
 
     /// <summary>
     /// Delivers a message to the receiver's subscribers of a channel. Broadcast to every member; the group is ignored.
@@ -92,30 +92,30 @@ internal enum PeerOperation : byte
     Publish,
 
     /// <summary>
-    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.Wait"/> milliseconds. The single
-    /// item's <see cref="PeerItem.Expected"/> is the version that the sender cannot use. <see cref="PeerStatus.Found"/>
+    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds. The single
+    /// item's <see cref="PeerItem.ExpectedVersion"/> is the version that the sender cannot use. <see cref="PeerStatus.Found"/>
     /// means that a different version is now cached, and <see cref="PeerStatus.NotFound"/> means that the sender should
     /// retry.
     /// </summary>
-    Claim,
+    AcquireLoadLease,
 
     /// <summary>
     /// Renews a load lease while the sender's factory is running. The single item carries the lease token in
-    /// <see cref="PeerItem.Expected"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but
     /// may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
     /// </summary>
-    Extend,
+    RenewLoadLease,
 
     /// <summary>
     /// Releases a load lease without storing a value. The single item carries the entry's tags, and the lease token in
-    /// <see cref="PeerItem.Expected"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation occurred
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation occurred
     /// during the load.
     /// </summary>
-    Release,
+    ReleaseLoadLease,
 
     /// <summary>
     /// Stores the value that the sender has loaded, provided that its load lease is still valid. The single item
-    /// carries the lease token in <see cref="PeerItem.Expected"/>.
+    /// carries the lease token in <see cref="PeerItem.ExpectedVersion"/>.
     /// </summary>
-    Deliver,
+    SetWithLoadLease,
 }

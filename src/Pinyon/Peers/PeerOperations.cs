@@ -10,81 +10,81 @@ namespace Pinyon.Peers;
 /// </summary>
 internal static class PeerOperations
 {
-    private static readonly Traits[] Table = TableOf(
-        (PeerOperation.Get, Traits.Reads | Traits.ForOwner | Traits.HasLongReplies),
-        (PeerOperation.Load, Traits.Reads | Traits.ForOwner | Traits.HasLongReplies | Traits.WaitsForLoads),
-        (PeerOperation.Claim, Traits.ForOwner | Traits.WaitsForLoads),
-        (PeerOperation.Extend, Traits.ForOwner | Traits.Urgent),
-        (PeerOperation.Release, Traits.ForOwner | Traits.Urgent),
-        (PeerOperation.Deliver, Traits.Writes | Traits.ForOwner),
+    private static readonly Traits[] TraitsByOperation = BuildTraitTable(
+        (PeerOperation.Get, Traits.Reads | Traits.ForOwner | Traits.HasLargeReplies),
+        (PeerOperation.Load, Traits.Reads | Traits.ForOwner | Traits.HasLargeReplies | Traits.WaitsForLoads),
+        (PeerOperation.AcquireLoadLease, Traits.ForOwner | Traits.WaitsForLoads),
+        (PeerOperation.RenewLoadLease, Traits.ForOwner | Traits.Urgent),
+        (PeerOperation.ReleaseLoadLease, Traits.ForOwner | Traits.Urgent),
+        (PeerOperation.SetWithLoadLease, Traits.Writes | Traits.ForOwner),
         (PeerOperation.Set, Traits.Writes | Traits.ForOwner),
         (PeerOperation.Delete, Traits.Writes | Traits.ForOwner),
-        (PeerOperation.Clear, Traits.Writes | Traits.ForEveryMember),
-        (PeerOperation.RemoveTag, Traits.Writes | Traits.ForEveryMember),
+        (PeerOperation.Clear, Traits.Writes | Traits.Broadcast),
+        (PeerOperation.RemoveTag, Traits.Writes | Traits.Broadcast),
         (PeerOperation.Explain, Traits.ForOwner),
-        (PeerOperation.Revoke, Traits.Urgent),
+        (PeerOperation.Invalidate, Traits.Urgent),
         (PeerOperation.Replicate, Traits.Writes | Traits.Urgent),
-        (PeerOperation.Renew, Traits.Urgent),
-        (PeerOperation.Update, Traits.Writes | Traits.ForOwner | Traits.HasLongReplies),
+        (PeerOperation.RenewReadLease, Traits.Urgent),
+        (PeerOperation.Update, Traits.Writes | Traits.ForOwner | Traits.HasLargeReplies),
         (PeerOperation.Touch, Traits.Reads | Traits.ForOwner),
-        (PeerOperation.Scan, Traits.HasLongReplies),
-        (PeerOperation.Take, Traits.Urgent),
-        (PeerOperation.Give, Traits.Urgent),
-        (PeerOperation.Publish, Traits.ForEveryMember));
+        (PeerOperation.Scan, Traits.HasLargeReplies),
+        (PeerOperation.ImportSlots, Traits.Urgent),
+        (PeerOperation.MigrateSlots, Traits.Urgent),
+        (PeerOperation.Publish, Traits.Broadcast));
 
     // For each operation, a bit mask of the statuses that the receiver may return for an item. Operations whose replies
     // carry values can also return Busy or NotSent.
-    private static readonly int[] Answers = AnswersOf(
-        (PeerOperation.Get, Of(Found, Unchanged, NotFound, NotSent, Busy)),
-        (PeerOperation.Load, Of(Found, NotFound, LoadFailed, NotSent, Busy, TimedOut)),
-        (PeerOperation.Claim, Of(Granted, Found, NotFound, Busy)),
-        (PeerOperation.Extend, Of(Granted, Found, NotFound)),
-        (PeerOperation.Release, Of(Found, NotFound)),
-        (PeerOperation.Deliver, Of(Stored, NotFound, TooLarge, Late, Busy, Refused)),
-        (PeerOperation.Set, Of(Stored, ConditionFailed, TooLarge, Late, Busy, Refused)),
-        (PeerOperation.Delete, Of(Found, NotFound, ConditionFailed, Late, Refused)),
-        (PeerOperation.Clear, Of(Stored, Late)),
-        (PeerOperation.RemoveTag, Of(Stored, Late)),
-        (PeerOperation.Explain, Of(Found, NotFound, NotSent, Busy)),
-        (PeerOperation.Revoke, Of(Found)),
-        (PeerOperation.Replicate, Of(Stored, ConditionFailed, TooLarge, Late, Busy, Moved)),
-        (PeerOperation.Renew, 0),
-        (PeerOperation.Update, Of(
-            Found, NotFound, Stored, ConditionFailed, NotANumber, Overflow, TooLarge, Late, Busy, Refused)),
-        (PeerOperation.Touch, Of(Found, NotFound)),
-        (PeerOperation.Scan, Of(Found, Busy)),
-        (PeerOperation.Take, Of(Found)),
-        (PeerOperation.Give, Of(Found, NotFound)),
-        (PeerOperation.Publish, Of(Found, NotFound, TooLarge, Busy)));
+    private static readonly int[] ValidStatuses = BuildStatusTable(
+        (PeerOperation.Get, MaskOf(Found, Unchanged, NotFound, NotSent, Busy)),
+        (PeerOperation.Load, MaskOf(Found, NotFound, LoadFailed, NotSent, Busy, TimedOut)),
+        (PeerOperation.AcquireLoadLease, MaskOf(LoadLeaseGranted, Found, NotFound, Busy)),
+        (PeerOperation.RenewLoadLease, MaskOf(LoadLeaseGranted, Found, NotFound)),
+        (PeerOperation.ReleaseLoadLease, MaskOf(Found, NotFound)),
+        (PeerOperation.SetWithLoadLease, MaskOf(Stored, NotFound, TooLarge, DeadlineExceeded, Busy, RejectedByFallback)),
+        (PeerOperation.Set, MaskOf(Stored, ConditionFailed, TooLarge, DeadlineExceeded, Busy, RejectedByFallback)),
+        (PeerOperation.Delete, MaskOf(Found, NotFound, ConditionFailed, DeadlineExceeded, RejectedByFallback)),
+        (PeerOperation.Clear, MaskOf(Stored, DeadlineExceeded)),
+        (PeerOperation.RemoveTag, MaskOf(Stored, DeadlineExceeded)),
+        (PeerOperation.Explain, MaskOf(Found, NotFound, NotSent, Busy)),
+        (PeerOperation.Invalidate, MaskOf(Found)),
+        (PeerOperation.Replicate, MaskOf(Stored, ConditionFailed, TooLarge, DeadlineExceeded, Busy, Moved)),
+        (PeerOperation.RenewReadLease, 0),
+        (PeerOperation.Update, MaskOf(
+            Found, NotFound, Stored, ConditionFailed, NotANumber, Overflow, TooLarge, DeadlineExceeded, Busy, RejectedByFallback)),
+        (PeerOperation.Touch, MaskOf(Found, NotFound)),
+        (PeerOperation.Scan, MaskOf(Found, Busy)),
+        (PeerOperation.ImportSlots, MaskOf(Found)),
+        (PeerOperation.MigrateSlots, MaskOf(Found, NotFound)),
+        (PeerOperation.Publish, MaskOf(Found, NotFound, TooLarge, Busy)));
 
     /// <inheritdoc cref="Traits.Reads"/>
-    public static bool IsRead(this PeerOperation operation) => operation.Is(Traits.Reads);
+    public static bool IsRead(this PeerOperation operation) => operation.HasTrait(Traits.Reads);
 
     /// <inheritdoc cref="Traits.Writes"/>
-    public static bool IsWrite(this PeerOperation operation) => operation.Is(Traits.Writes);
+    public static bool IsWrite(this PeerOperation operation) => operation.HasTrait(Traits.Writes);
 
     /// <summary>Returns whether the sender may store the operation's results in its near cache.</summary>
-    public static bool MayBeCopied(this PeerOperation operation) =>
+    public static bool IsNearCacheable(this PeerOperation operation) =>
         operation is PeerOperation.Get or PeerOperation.Load;
 
     /// <inheritdoc cref="Traits.ForOwner"/>
-    public static bool IsForOwner(this PeerOperation operation) => operation.Is(Traits.ForOwner);
+    public static bool IsForOwner(this PeerOperation operation) => operation.HasTrait(Traits.ForOwner);
 
-    /// <inheritdoc cref="Traits.ForEveryMember"/>
-    public static bool IsForAll(this PeerOperation operation) => operation.Is(Traits.ForEveryMember);
+    /// <inheritdoc cref="Traits.Broadcast"/>
+    public static bool IsBroadcast(this PeerOperation operation) => operation.HasTrait(Traits.Broadcast);
 
-    /// <inheritdoc cref="Traits.HasLongReplies"/>
-    public static bool HasLongReplies(this PeerOperation operation) => operation.Is(Traits.HasLongReplies);
+    /// <inheritdoc cref="Traits.HasLargeReplies"/>
+    public static bool HasLargeReplies(this PeerOperation operation) => operation.HasTrait(Traits.HasLargeReplies);
 
     /// <inheritdoc cref="Traits.Urgent"/>
-    public static bool IsUrgent(this PeerOperation operation) => operation.Is(Traits.Urgent);
+    public static bool IsUrgent(this PeerOperation operation) => operation.HasTrait(Traits.Urgent);
 
     /// <inheritdoc cref="Traits.WaitsForLoads"/>
-    public static bool WaitsForLoads(this PeerOperation operation) => operation.Is(Traits.WaitsForLoads);
+    public static bool WaitsForLoads(this PeerOperation operation) => operation.HasTrait(Traits.WaitsForLoads);
 
     /// <summary>Returns whether the operation acquires, renews or releases a load lease.</summary>
-    public static bool IsOfRight(this PeerOperation operation) =>
-        operation is PeerOperation.Claim or PeerOperation.Extend or PeerOperation.Release;
+    public static bool IsLoadLeaseOperation(this PeerOperation operation) =>
+        operation is PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease or PeerOperation.ReleaseLoadLease;
 
     /// <summary>
     /// Returns whether the outcome of a write depends on the existing entry, as it does for updates and conditional
@@ -109,50 +109,50 @@ internal static class PeerOperations
     /// Returns whether <paramref name="status"/> is a valid result for this operation and item. Callers do not trust a
     /// reply with any other status.
     /// </summary>
-    public static bool IsAnswer(this PeerOperation operation, in PeerItem item, PeerStatus status) => status switch
+    public static bool IsValidResult(this PeerOperation operation, in PeerItem item, PeerStatus status) => status switch
     {
-        ConditionFailed => operation.CanAnswer(status) && HasCondition(operation, item),
-        NotFound => operation.CanAnswer(status) && item.Update is null or { NeedsEntry: true },
-        Stored => operation.CanAnswer(status) && item.Update is null or { NeedsEntry: false },
-        Unchanged => operation.CanAnswer(status) && item.Expected != 0,
-        _ => operation.CanAnswer(status),
+        ConditionFailed => operation.CanReturn(status) && HasCondition(operation, item),
+        NotFound => operation.CanReturn(status) && item.Update is null or { NeedsEntry: true },
+        Stored => operation.CanReturn(status) && item.Update is null or { NeedsEntry: false },
+        Unchanged => operation.CanReturn(status) && item.ExpectedVersion != 0,
+        _ => operation.CanReturn(status),
     };
 
-    private static bool CanAnswer(this PeerOperation operation, PeerStatus status) =>
-        (Answers[(int)operation] & (1 << (int)status)) != 0;
+    private static bool CanReturn(this PeerOperation operation, PeerStatus status) =>
+        (ValidStatuses[(int)operation] & (1 << (int)status)) != 0;
 
     // Replicate is always conditional: it applies only if its version is higher than the replica's.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) => operation is PeerOperation.Replicate
         || item.When is not Condition.Always || item.Update is { Kind: PeerUpdateKind.Persist };
 
-    private static int[] AnswersOf(params (PeerOperation Operation, int Answers)[] rows)
+    private static int[] BuildStatusTable(params (PeerOperation Operation, int ValidStatuses)[] rows)
     {
         var table = new int[Enum.GetValues<PeerOperation>().Length];
-        foreach ((PeerOperation operation, int answers) in rows)
+        foreach ((PeerOperation operation, int statuses) in rows)
         {
             // Every operation can return NoSuchGroup, and every operation addressed to a key's owner can return Moved.
-            table[(int)operation] = answers | Of(NoSuchGroup) | (operation.IsForOwner() ? Of(Moved) : 0);
+            table[(int)operation] = statuses | MaskOf(NoSuchGroup) | (operation.IsForOwner() ? MaskOf(Moved) : 0);
         }
 
         return table;
     }
 
-    private static int Of(params ReadOnlySpan<PeerStatus> statuses)
+    private static int MaskOf(params ReadOnlySpan<PeerStatus> statuses)
     {
         int set = 0;
         foreach (PeerStatus status in statuses) set |= 1 << (int)status;
         return set;
     }
 
-    private static Traits[] TableOf(params (PeerOperation Operation, Traits Traits)[] rows)
+    private static Traits[] BuildTraitTable(params (PeerOperation Operation, Traits Traits)[] rows)
     {
         var table = new Traits[Enum.GetValues<PeerOperation>().Length];
         foreach ((PeerOperation operation, Traits traits) in rows) table[(int)operation] = traits;
         return table;
     }
 
-    private static bool Is(this PeerOperation operation, Traits trait) =>
-        (Table[(int)operation] & trait) != Traits.None;
+    private static bool HasTrait(this PeerOperation operation, Traits trait) =>
+        (TraitsByOperation[(int)operation] & trait) != Traits.None;
 
     [Flags]
     private enum Traits
@@ -173,12 +173,12 @@ internal static class PeerOperations
         ForOwner = 1 << 2,
 
         /// <summary>The operation is broadcast to every member.</summary>
-        ForEveryMember = 1 << 3,
+        Broadcast = 1 << 3,
 
         /// <summary>
         /// The operation's replies carry values or keys, so they can be large and count against the message budget.
         /// </summary>
-        HasLongReplies = 1 << 4,
+        HasLargeReplies = 1 << 4,
 
         /// <summary>
         /// The operation bypasses the message budget, because requests that hold budget may be waiting for it to
@@ -187,7 +187,7 @@ internal static class PeerOperations
         Urgent = 1 << 5,
 
         /// <summary>
-        /// The operation may wait for a load for up to <see cref="PeerHeader.Wait"/> milliseconds, and the sender can
+        /// The operation may wait for a load for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds, and the sender can
         /// cancel the wait.
         /// </summary>
         WaitsForLoads = 1 << 6,

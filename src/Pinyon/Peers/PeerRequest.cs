@@ -12,15 +12,15 @@ internal sealed record PeerRequest(
     PeerItem[] Items)
 {
     /// <summary>
-    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.Late"/> before the sender
+    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before the sender
     /// stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two attempts suffice
     /// unless a system clock is being adjusted.
     /// </summary>
-    public const int MaxLate = 4;
+    public const int MaxDeadlineRejections = 4;
 
     /// <summary>
     /// How long the receiver may wait for the message budget when it builds the reply. Set by the transport that
     /// received the request.
     /// </summary>
-    public TimeSpan Patience { get; set; }
+    public TimeSpan BudgetTimeout { get; set; }
 }

@@ -11,7 +11,7 @@ namespace Pinyon.Peers;
 /// <param name="Flags">The entry's flags.</param>
 /// <param name="Version">
 /// The entry's current version at the owner, or the version assigned to the write; zero if there is none. For
-/// <see cref="PeerStatus.Late"/>, the version that the owner's clock would have assigned.
+/// <see cref="PeerStatus.DeadlineExceeded"/>, the version that the owner's clock would have assigned.
 /// </param>
 /// <param name="TimeToLive">
 /// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.
@@ -30,15 +30,15 @@ internal readonly record struct PeerResult(
     /// <summary>
     /// A bit in the <see cref="Flags"/> of a <see cref="PeerStatus.Moved"/> result that redirects to a fallback node;
     /// the lower bits hold that node's rank. The bit means that all members of lower rank are down or leaving, so the
-    /// redirected request must set <see cref="PeerHeader.Final"/>.
+    /// redirected request must set <see cref="PeerHeader.IsFinal"/>.
     /// </summary>
-    public const uint FinalStandIn = 0x100;
+    public const uint FinalFallbackFlag = 0x100;
 
     /// <summary>
     /// The maximum length in bytes of a value that is copied into a message. A larger value is streamed in chunks
     /// directly from where it is stored.
     /// </summary>
-    public const int LongestInMemory = 64 << 10;
+    public const int MaxInlineValueLength = 64 << 10;
 
     private readonly PeerDetail? _detail;
 
@@ -57,7 +57,7 @@ internal readonly record struct PeerResult(
     /// How many milliseconds the caller may serve this entry from its near cache under the read lease, counted from
     /// when the request was sent. Zero means that the entry must not be stored in the near cache.
     /// </summary>
-    public long CopyFor { get; init; }
+    public long NearCacheMilliseconds { get; init; }
 
     /// <summary>
     /// A large value that is streamed instead of being held in <see cref="Value"/>. The recipient must dispose the
@@ -72,16 +72,16 @@ internal readonly record struct PeerResult(
     /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
     /// <see cref="PeerOperation.Update"/>; otherwise null.
     /// </summary>
-    public PeerFacts? Facts
+    public PeerEntryMetadata? Metadata
     {
-        get => _detail as PeerFacts;
+        get => _detail as PeerEntryMetadata;
         init => _detail = value;
     }
 
     /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
-    public PeerPage? Page
+    public PeerScanPage? Page
     {
-        get => _detail as PeerPage;
+        get => _detail as PeerScanPage;
         init => _detail = value;
     }
 

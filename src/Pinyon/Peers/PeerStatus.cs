@@ -26,7 +26,7 @@ internal enum PeerStatus : byte
     /// The write was not applied because it arrived after its deadline, or because its version is more than a day ahead
     /// of the receiver's clock. <see cref="PeerResult.Version"/> holds the receiver's clock.
     /// </summary>
-    Late,
+    DeadlineExceeded,
 
     /// <summary>The entry is too large for the owner's store.</summary>
     TooLarge,
@@ -73,7 +73,7 @@ internal enum PeerStatus : byte
     /// precedes it in the preference list, or because the write depends on an existing entry that the receiver may not
     /// have. Nothing changed.
     /// </summary>
-    Refused,
+    RejectedByFallback,
 
     /// <summary>
     /// The entry still has the version and flags that the sender of the get already knows, so the value is omitted.
@@ -82,7 +82,7 @@ internal enum PeerStatus : byte
 
     /// <summary>
     /// The sender has acquired the load lease and may load the key. <see cref="PeerResult.Version"/> is the lease
-    /// token, and <see cref="PeerResult.Flags"/> holds <c>RightMarks</c>.
+    /// token, and <see cref="PeerResult.Flags"/> holds <c>LoadLeaseFlags</c>.
     /// </summary>
-    Granted,
+    LoadLeaseGranted,
 }

@@ -39,14 +39,14 @@ internal sealed class CappedRing
 
     // The multiplier that maps a turn number to a slot. It is odd, so that every slot is visited exactly once, and it
     // is derived from the golden ratio, so that consecutive turns land far apart on the ring.
-    private const int DealingStride = 0x9E37;
+    private const int TurnStride = 0x9E37;
 
     private readonly ImmutableArray<Member> _members;
     private readonly HashRing _ring;
     private readonly int[] _positions = new int[KeySlot.Count];
     private readonly ushort[] _firstChoices = new ushort[KeySlot.Count];
     // For each member, the turns of the slots whose first choice is that member, in ascending order.
-    private readonly ushort[][] _choosers;
+    private readonly ushort[][] _firstChoiceTurns;
     private readonly int _capPercent;
 
     public CappedRing(MembershipSnapshot members, int virtualNodes, int capPercent)
@@ -66,79 +66,79 @@ internal sealed class CappedRing
             _firstChoices[slot] = (ushort)_ring.MemberAt(_positions[slot]);
         }
 
-        var choosers = new List<ushort>[_members.Length];
-        for (int member = 0; member < choosers.Length; member++) choosers[member] = [];
-        for (int turn = 0; turn < KeySlot.Count; turn++) choosers[_firstChoices[SlotAt(turn)]].Add((ushort)turn);
-        _choosers = [.. choosers.Select(static turns => turns.ToArray())];
+        var firstChoiceTurns = new List<ushort>[_members.Length];
+        for (int member = 0; member < firstChoiceTurns.Length; member++) firstChoiceTurns[member] = [];
+        for (int turn = 0; turn < KeySlot.Count; turn++) firstChoiceTurns[_firstChoices[SlotAt(turn)]].Add((ushort)turn);
+        _firstChoiceTurns = [.. firstChoiceTurns.Select(static turns => turns.ToArray())];
     }
 
     /// <summary>
-    /// Computes the member index of each slot's owner, as if the members in <paramref name="without"/> did not exist.
+    /// Computes the member index of each slot's owner, as if the members in <paramref name="excluded"/> did not exist.
     /// </summary>
-    /// <param name="without">The distinct indexes of the members to exclude. At least one member must remain.</param>
-    public ushort[] Deal(ReadOnlySpan<int> without)
+    /// <param name="excluded">The distinct indexes of the members to exclude. At least one member must remain.</param>
+    public ushort[] Assign(ReadOnlySpan<int> excluded)
     {
         var owners = new ushort[KeySlot.Count];
-        Deal(without, owners);
+        Assign(excluded, owners);
         return owners;
     }
 
-    /// <inheritdoc cref="Deal(ReadOnlySpan{int})"/>
-    /// <param name="without">The distinct indexes of the members to exclude. At least one member must remain.</param>
+    /// <inheritdoc cref="Assign(ReadOnlySpan{int})"/>
+    /// <param name="excluded">The distinct indexes of the members to exclude. At least one member must remain.</param>
     /// <param name="owners">Receives the owner's member index for each slot.</param>
-    public void Deal(ReadOnlySpan<int> without, Span<ushort> owners)
+    public void Assign(ReadOnlySpan<int> excluded, Span<ushort> owners)
     {
         _firstChoices.CopyTo(owners);
-        Span<ulong> open = stackalloc ulong[KeySlot.Count / 64];
-        open.Clear();
+        Span<ulong> unassigned = stackalloc ulong[KeySlot.Count / 64];
+        unassigned.Clear();
 
         // 1. Give each member the slots that have it as their first choice, earliest turns first, up to its cap. Mark
         //    the remaining slots as unassigned.
-        int[] room = Room(without);
-        var kept = new int[room.Length];
-        for (int member = 0; member < room.Length; member++)
+        int[] capacity = ComputeCapacities(excluded);
+        var retained = new int[capacity.Length];
+        for (int member = 0; member < capacity.Length; member++)
         {
-            ushort[] choosers = _choosers[member];
-            kept[member] = Math.Min(choosers.Length, room[member]);
-            room[member] -= kept[member];
-            foreach (ushort turn in choosers.AsSpan(kept[member])) Open(open, turn);
+            ushort[] firstChoiceTurns = _firstChoiceTurns[member];
+            retained[member] = Math.Min(firstChoiceTurns.Length, capacity[member]);
+            capacity[member] -= retained[member];
+            foreach (ushort turn in firstChoiceTurns.AsSpan(retained[member])) MarkUnassigned(unassigned, turn);
         }
 
         // 2. Assign the remaining slots in turn order. A slot may displace one with a later turn, which is then
         //    reassigned when its own turn comes.
-        for (int word = 0; word < open.Length; word++)
+        for (int word = 0; word < unassigned.Length; word++)
         {
-            while (open[word] != 0)
+            while (unassigned[word] != 0)
             {
-                int turn = (word << 6) + BitOperations.TrailingZeroCount(open[word]);
-                open[word] &= open[word] - 1;
-                owners[SlotAt(turn)] = (ushort)Place(turn, room, kept, open);
+                int turn = (word << 6) + BitOperations.TrailingZeroCount(unassigned[word]);
+                unassigned[word] &= unassigned[word] - 1;
+                owners[SlotAt(turn)] = (ushort)FindOwner(turn, capacity, retained, unassigned);
             }
         }
     }
 
-    private static int SlotAt(int turn) => (turn * DealingStride) & (KeySlot.Count - 1);
+    private static int SlotAt(int turn) => (turn * TurnStride) & (KeySlot.Count - 1);
 
-    private static void Open(Span<ulong> open, int turn) => open[turn >> 6] |= 1UL << (turn & 63);
+    private static void MarkUnassigned(Span<ulong> unassigned, int turn) => unassigned[turn >> 6] |= 1UL << (turn & 63);
 
     /// <summary>Finds the owner for the slot of one turn, displacing a slot of a later turn if necessary.</summary>
     /// <returns>The index of the first member clockwise that is below its cap at this turn.</returns>
-    private int Place(int turn, int[] room, int[] kept, Span<ulong> open)
+    private int FindOwner(int turn, int[] capacity, int[] retained, Span<ulong> unassigned)
     {
         for (int position = _positions[SlotAt(turn)]; ; position = position + 1 == _ring.Count ? 0 : position + 1)
         {
             int member = _ring.MemberAt(position);
-            if (room[member] > 0)
+            if (capacity[member] > 0)
             {
-                room[member]--;
+                capacity[member]--;
                 return member;
             }
 
-            int last = kept[member] - 1;
-            if (last >= 0 && _choosers[member][last] > turn)
+            int last = retained[member] - 1;
+            if (last >= 0 && _firstChoiceTurns[member][last] > turn)
             {
-                kept[member] = last;
-                Open(open, _choosers[member][last]);
+                retained[member] = last;
+                MarkUnassigned(unassigned, _firstChoiceTurns[member][last]);
                 return member;
             }
         }
@@ -146,27 +146,27 @@ internal sealed class CappedRing
 
     // Computes how many slots each member may own. Uses only integer arithmetic, so that all machines compute the same
     // caps. A cap is never less than the member's fair share rounded up, so that the caps cover all slots.
-    private int[] Room(ReadOnlySpan<int> without)
+    private int[] ComputeCapacities(ReadOnlySpan<int> excluded)
     {
         long total = _members.Sum(member => member.Weight);
-        foreach (int index in without)
+        foreach (int index in excluded)
         {
             total -= _members[index].Weight;
         }
 
-        var room = new int[_members.Length];
-        for (int index = 0; index < room.Length; index++)
+        var capacity = new int[_members.Length];
+        for (int index = 0; index < capacity.Length; index++)
         {
             long slots = (long)KeySlot.Count * _members[index].Weight;
             long capped = Math.Max(slots * _capPercent / (100 * total), (slots + total - 1) / total);
-            room[index] = (int)Math.Min(capped, KeySlot.Count);
+            capacity[index] = (int)Math.Min(capped, KeySlot.Count);
         }
 
-        foreach (int index in without)
+        foreach (int index in excluded)
         {
-            room[index] = 0;
+            capacity[index] = 0;
         }
 
-        return room;
+        return capacity;
     }
 }

@@ -28,7 +28,7 @@ internal static class Crc16
 
     private static readonly ushort[] Tables = BuildTables();
 
-    public static ushort Of(ReadOnlySpan<byte> bytes)
+    public static ushort Compute(ReadOnlySpan<byte> bytes)
     {
         ReadOnlySpan<ushort> tables = Tables;
         int crc = 0;

@@ -9,7 +9,7 @@ internal static class KeySlot
 {
     public const int Count = 16384;
 
-    public static int Of(ReadOnlySpan<byte> key) => Crc16.Of(HashedPart(key)) & (Count - 1);
+    public static int Of(ReadOnlySpan<byte> key) => Crc16.Compute(HashedPart(key)) & (Count - 1);
 
     private static ReadOnlySpan<byte> HashedPart(ReadOnlySpan<byte> key)
     {

@@ -7,9 +7,9 @@ namespace Pinyon.Routing;
 internal sealed class SlotSet
 {
     /// <summary>The length in bytes of the bitmap that <see cref="ToBytes"/> returns.</summary>
-    public const int Bytes = KeySlot.Count / 8;
+    public const int ByteLength = KeySlot.Count / 8;
 
-    private const int Words = KeySlot.Count / 64;
+    private const int WordCount = KeySlot.Count / 64;
 
     private readonly ulong[] _bits;
 
@@ -21,9 +21,9 @@ internal sealed class SlotSet
         Count = count;
     }
 
-    public static SlotSet Empty { get; } = new(new ulong[Words]);
+    public static SlotSet Empty { get; } = new(new ulong[WordCount]);
 
-    public static SlotSet All { get; } = new([.. Enumerable.Repeat(ulong.MaxValue, Words)]);
+    public static SlotSet All { get; } = new([.. Enumerable.Repeat(ulong.MaxValue, WordCount)]);
 
     public int Count { get; }
 
@@ -41,8 +41,8 @@ internal sealed class SlotSet
     {
         if (left.IsEmpty) return right;
         if (right.IsEmpty) return left;
-        var bits = new ulong[Words];
-        for (int i = 0; i < Words; i++) bits[i] = left._bits[i] | right._bits[i];
+        var bits = new ulong[WordCount];
+        for (int i = 0; i < WordCount; i++) bits[i] = left._bits[i] | right._bits[i];
         return new SlotSet(bits);
     }
 
@@ -56,7 +56,7 @@ internal sealed class SlotSet
     /// <summary>Creates a set that contains the given slots.</summary>
     public static SlotSet Of(IEnumerable<int> slots)
     {
-        var bits = new ulong[Words];
+        var bits = new ulong[WordCount];
         foreach (int slot in slots) bits[slot >> 6] |= 1UL << (slot & 63);
         return new SlotSet(bits);
     }
@@ -64,7 +64,7 @@ internal sealed class SlotSet
     /// <summary>
     /// Reads a bitmap written by <see cref="ToBytes"/>. Returns the empty set if the length is wrong.
     /// </summary>
-    public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == Bytes
+    public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == ByteLength
         ? new SlotSet(MemoryMarshal.Cast<byte, ulong>(bytes).ToArray())
         : Empty;
 
@@ -77,8 +77,8 @@ internal sealed class SlotSet
     public SlotSet Where(Func<int, bool> condition)
     {
         if (IsEmpty) return this;
-        var bits = new ulong[Words];
-        for (int word = 0; word < Words; word++)
+        var bits = new ulong[WordCount];
+        for (int word = 0; word < WordCount; word++)
         {
             for (ulong left = _bits[word]; left != 0; left &= left - 1)
             {
@@ -101,8 +101,8 @@ internal sealed class SlotSet
     // existing instance, so that an idle node does not allocate.
     private SlotSet Masked(SlotSet mask, ulong flip)
     {
-        Span<ulong> bits = stackalloc ulong[Words];
-        for (int i = 0; i < Words; i += Vector<ulong>.Count)
+        Span<ulong> bits = stackalloc ulong[WordCount];
+        for (int i = 0; i < WordCount; i += Vector<ulong>.Count)
         {
             Vector<ulong> wanted = new Vector<ulong>(mask._bits, i) ^ new Vector<ulong>(flip);
             (new Vector<ulong>(_bits, i) & wanted).CopyTo(bits[i..]);
@@ -116,15 +116,15 @@ internal sealed class SlotSet
     public struct Enumerator(ulong[] bits)
     {
         private int _word = -1;
-        private ulong _left;
+        private ulong _remainingBits;
 
-        public readonly int Current => (_word << 6) + BitOperations.TrailingZeroCount(_left);
+        public readonly int Current => (_word << 6) + BitOperations.TrailingZeroCount(_remainingBits);
 
         public bool MoveNext()
         {
-            _left &= _left - 1;
-            while (_left == 0 && _word < Words - 1) _left = bits[++_word];
-            return _left != 0;
+            _remainingBits &= _remainingBits - 1;
+            while (_remainingBits == 0 && _word < WordCount - 1) _remainingBits = bits[++_word];
+            return _remainingBits != 0;
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class SlotTable
     /// halved when the total weight exceeds 10,000, and again each time it doubles. A membership change that crosses
     /// such a threshold moves slots between all members.
     /// </summary>
-    public const int MostVirtualNodes = 10_000 * VirtualNodes;
+    public const int MaxVirtualNodes = 10_000 * VirtualNodes;
 
     /// <summary>
     /// The maximum number of slots that a member may own, as a percentage of its fair share by weight. A lower cap
@@ -43,16 +43,16 @@ internal sealed class SlotTable
 
     // The version of the slot assignment algorithm. It is included in the ring checksum, so that nodes with different
     // algorithms get different checksums.
-    private const byte DealingVersion = 1;
+    private const byte AlgorithmVersion = 1;
 
     private const ushort Unknown = ushort.MaxValue;
 
     // Caches the tables that are still in use, by ring checksum. A table is reused when a member leaves and returns,
     // and when one process hosts several nodes.
-    private static readonly ConcurrentDictionary<ulong, WeakReference<SlotTable>> Known = new();
+    private static readonly ConcurrentDictionary<ulong, WeakReference<SlotTable>> LiveTables = new();
 
     // The table whose data this one shares. This reference keeps its weak cache entry alive.
-    private readonly SlotTable _first;
+    private readonly SlotTable _shared;
     private readonly CappedRing _ring;
     private readonly ushort[] _owners;
     // The member indexes of the replicas, indexed by rank (starting at 1) and then by slot. Computed lazily, because
@@ -61,30 +61,30 @@ internal sealed class SlotTable
     private readonly ushort[]?[] _replicas;
 
     // Caches, for each member and rank, the slots in whose preference list the member has that rank.
-    private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _places = new();
+    private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _slotsByRank = new();
 
     public SlotTable(MembershipSnapshot members, int capPercent = CapPercent)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(members.Members.Length, KeySlot.Count, nameof(members));
-        _first = this;
+        _shared = this;
         Members = members;
-        Fingerprint = FingerprintOf(members);
+        RingChecksum = ComputeChecksum(members);
         int weight = Math.Max(1, members.Members.Sum(member => member.Weight));
-        int virtualNodes = Math.Min(1 << int.Log2(MostVirtualNodes / weight), VirtualNodes);
+        int virtualNodes = Math.Min(1 << int.Log2(MaxVirtualNodes / weight), VirtualNodes);
         _ring = new CappedRing(members, virtualNodes, capPercent);
-        _owners = _ring.Deal([]);
+        _owners = _ring.Assign([]);
         _replicas = new ushort[]?[members.Members.Length];
     }
 
     private SlotTable(MembershipSnapshot members, SlotTable same)
     {
-        _first = same;
+        _shared = same;
         Members = members;
-        Fingerprint = same.Fingerprint;
+        RingChecksum = same.RingChecksum;
         _ring = same._ring;
         _owners = same._owners;
         _replicas = same._replicas;
-        _places = same._places;
+        _slotsByRank = same._slotsByRank;
     }
 
     public MembershipSnapshot Members { get; }
@@ -92,7 +92,7 @@ internal sealed class SlotTable
     /// <summary>
     /// A checksum of the members' names and weights, which is the same on every machine. Addresses are not included.
     /// </summary>
-    public ulong Fingerprint { get; }
+    public ulong RingChecksum { get; }
 
     public int OwnerOf(int slot) => _owners[slot];
 
@@ -102,15 +102,15 @@ internal sealed class SlotTable
     /// </summary>
     public static SlotTable Of(MembershipSnapshot members)
     {
-        ulong fingerprint = FingerprintOf(members);
-        if (Known.GetValueOrDefault(fingerprint) is { } known && known.TryGetTarget(out SlotTable? same))
+        ulong checksum = ComputeChecksum(members);
+        if (LiveTables.GetValueOrDefault(checksum) is { } known && known.TryGetTarget(out SlotTable? same))
         {
             return new SlotTable(members, same);
         }
 
-        foreach (var unused in Known.Where(each => !each.Value.TryGetTarget(out _))) Known.TryRemove(unused);
+        foreach (var unused in LiveTables.Where(each => !each.Value.TryGetTarget(out _))) LiveTables.TryRemove(unused);
         var table = new SlotTable(members);
-        Known[fingerprint] = new WeakReference<SlotTable>(table);
+        LiveTables[checksum] = new WeakReference<SlotTable>(table);
         return table;
     }
 
@@ -118,7 +118,7 @@ internal sealed class SlotTable
     /// Returns the index of the member that serves a slot while its owner is unreachable, or <see cref="None"/> if
     /// there is no other member.
     /// </summary>
-    public int StandInOf(int slot) => MemberAt(slot, rank: 1);
+    public int FallbackOf(int slot) => MemberAt(slot, rank: 1);
 
     /// <summary>
     /// Returns the indexes of the first <paramref name="count"/> members after the owner in a slot's preference list,
@@ -153,36 +153,36 @@ internal sealed class SlotTable
         }
 
         ushort known = Volatile.Read(ref Rank(rank)[slot]);
-        return known != Unknown ? known : Find(slot, rank);
+        return known != Unknown ? known : ComputeMemberAt(slot, rank);
     }
 
     /// <summary>
     /// Returns the slots in whose preference list <paramref name="member"/> has the given rank. Returns the empty set
     /// if the member is <see cref="None"/>.
     /// </summary>
-    public SlotSet At(int member, int rank) => member == None
+    public SlotSet SlotsAtRank(int member, int rank) => member == None
         ? SlotSet.Empty
-        : _places.GetOrAdd(
+        : _slotsByRank.GetOrAdd(
             (member, rank),
-            static (place, table) => SlotSet.All.Where(slot => table.MemberAt(slot, place.Rank) == place.Member),
+            static (key, table) => SlotSet.All.Where(slot => table.MemberAt(slot, key.Rank) == key.Member),
             this);
 
     // Computes the member at a rank by reassigning the slots without the members of lower rank. The result is cached
     // for all slots whose preference lists start with the same members.
-    private int Find(int slot, int rank)
+    private int ComputeMemberAt(int slot, int rank)
     {
-        var before = new int[rank];
+        var prefix = new int[rank];
         for (int i = 0; i < rank; i++)
         {
-            before[i] = MemberAt(slot, i);
+            prefix[i] = MemberAt(slot, i);
         }
 
         ushort[] found = Rank(rank);
         ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
-        _first._ring.Deal(before, owners.AsSpan(0, KeySlot.Count));
-        foreach (int other in At(before[0], rank: 0))
+        _shared._ring.Assign(prefix, owners.AsSpan(0, KeySlot.Count));
+        foreach (int other in SlotsAtRank(prefix[0], rank: 0))
         {
-            if (StartsWith(other, before))
+            if (StartsWith(other, prefix))
             {
                 Volatile.Write(ref found[other], owners[other]);
             }
@@ -195,11 +195,11 @@ internal sealed class SlotTable
 
     // Returns whether a slot's preference list starts with the given members. A rank that another thread is still
     // filling in may appear unknown; that slot is then computed later.
-    private bool StartsWith(int slot, int[] before)
+    private bool StartsWith(int slot, int[] prefix)
     {
-        for (int rank = 0; rank < before.Length; rank++)
+        for (int rank = 0; rank < prefix.Length; rank++)
         {
-            if (before[rank] != (rank == 0 ? _owners : Rank(rank))[slot])
+            if (prefix[rank] != (rank == 0 ? _owners : Rank(rank))[slot])
             {
                 return false;
             }
@@ -222,11 +222,11 @@ internal sealed class SlotTable
 
     // Hashes the algorithm version (1 byte) and then, for each member in name order, the name's length (4 bytes), the
     // name in UTF-8 and the weight (4 bytes).
-    private static ulong FingerprintOf(MembershipSnapshot members)
+    private static ulong ComputeChecksum(MembershipSnapshot members)
     {
         using var buffer = new MemoryStream();
         using var writer = new BinaryWriter(buffer);
-        writer.Write(DealingVersion);
+        writer.Write(AlgorithmVersion);
         foreach (Member member in members.Members)
         {
             byte[] name = Encoding.UTF8.GetBytes(member.Name);

@@ -26,22 +26,22 @@ internal static class StrictUtf8
         ArgumentNullException.ThrowIfNull(text, name);
         byte[] bytes = new byte[Encoding.UTF8.GetByteCount(text)];
         OperationStatus status = Utf8.FromUtf16(text, bytes, out _, out _, replaceInvalidSequences: false);
-        return status is OperationStatus.Done ? bytes : throw new ArgumentException($"The text {FaultOf(text)}.", name);
+        return status is OperationStatus.Done ? bytes : throw new ArgumentException($"The text {GetValidationError(text)}.", name);
     }
 
     /// <summary>
     /// Describes the first unpaired surrogate in <paramref name="text"/>, as a phrase that completes "The text ...".
     /// Returns null if the text can be encoded as UTF-8.
     /// </summary>
-    public static string? FaultOf(ReadOnlySpan<char> text)
+    public static string? GetValidationError(ReadOnlySpan<char> text)
     {
-        int position = IndexOfFault(text);
+        int position = IndexOfUnpairedSurrogate(text);
         return position < 0
             ? null
             : $"has half of a surrogate pair, U+{(int)text[position]:X4}, at position {position}";
     }
 
-    private static int IndexOfFault(ReadOnlySpan<char> text)
+    private static int IndexOfUnpairedSurrogate(ReadOnlySpan<char> text)
     {
         for (int start = 0; ; start += 2)
         {

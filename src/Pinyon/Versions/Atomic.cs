@@ -4,26 +4,26 @@ namespace Pinyon.Versions;
 internal static class Atomic
 {
     /// <summary>
-    /// Atomically sets <paramref name="place"/> to the maximum of its current value and <paramref name="value"/>.
+    /// Atomically sets <paramref name="location"/> to the maximum of its current value and <paramref name="value"/>.
     /// </summary>
-    public static void Raise(ref long place, long value)
+    public static void Raise(ref long location, long value)
     {
-        long seen = Volatile.Read(ref place);
+        long seen = Volatile.Read(ref location);
         while (seen < value)
         {
-            long found = Interlocked.CompareExchange(ref place, value, seen);
+            long found = Interlocked.CompareExchange(ref location, value, seen);
             if (found == seen) return;
             seen = found;
         }
     }
 
     /// <inheritdoc cref="Raise(ref long, long)"/>
-    public static void Raise(ref ulong place, ulong value)
+    public static void Raise(ref ulong location, ulong value)
     {
-        ulong seen = Volatile.Read(ref place);
+        ulong seen = Volatile.Read(ref location);
         while (seen < value)
         {
-            ulong found = Interlocked.CompareExchange(ref place, value, seen);
+            ulong found = Interlocked.CompareExchange(ref location, value, seen);
             if (found == seen) return;
             seen = found;
         }

@@ -26,24 +26,24 @@ internal sealed class HybridClock
     /// The tolerated clock skew between members, in milliseconds (one minute). A remote clock that is further ahead is
     /// counted in <see cref="TimesAhead"/>.
     /// </summary>
-    private const ulong TooFarAhead = 60_000;
+    private const ulong MaxSkewMilliseconds = 60_000;
 
     /// <summary>
     /// How far other members can advance this clock beyond the local wall clock, in milliseconds (one day).
     /// </summary>
-    private const ulong MostLead = 86_400_000;
+    private const ulong MaxLeadMilliseconds = 86_400_000;
 
     /// <summary>
     /// How far a remote reading may be ahead of the local wall clock and still be accepted, in milliseconds (one day
-    /// and one minute). This limit exceeds <see cref="MostLead"/> so that two members whose wall clocks differ by less
+    /// and one minute). This limit exceeds <see cref="MaxLeadMilliseconds"/> so that two members whose wall clocks differ by less
     /// than a minute always accept each other's readings.
     /// </summary>
-    private const ulong MostBelieved = MostLead + TooFarAhead;
+    private const ulong MaxAcceptedLeadMilliseconds = MaxLeadMilliseconds + MaxSkewMilliseconds;
 
     private readonly TimeProvider _time;
     private readonly long _start;
     private ulong _last;
-    private ulong _lead;
+    private ulong _offsetTicks;
     private long _timesAhead;
 
     public HybridClock(TimeProvider time)
@@ -51,7 +51,7 @@ internal sealed class HybridClock
         _time = time;
         DateTimeOffset now = time.GetUtcNow();
         _start = time.GetTimestamp();
-        _lead = (ulong)(now - DateTimeOffset.UnixEpoch).Ticks;
+        _offsetTicks = (ulong)(now - DateTimeOffset.UnixEpoch).Ticks;
     }
 
     /// <summary>
@@ -64,7 +64,7 @@ internal sealed class HybridClock
     /// </summary>
     public ulong Now => Math.Max(Volatile.Read(ref _last), Physical);
 
-    private ulong Physical => ((ElapsedTicks + Volatile.Read(ref _lead)) / TimeSpan.TicksPerMillisecond) << CounterBits;
+    private ulong Physical => ((ElapsedTicks + Volatile.Read(ref _offsetTicks)) / TimeSpan.TicksPerMillisecond) << CounterBits;
 
     private ulong ElapsedTicks => (ulong)_time.GetElapsedTime(_start).Ticks;
 
@@ -100,7 +100,7 @@ internal sealed class HybridClock
     {
         if (above > Now)
         {
-            Lead(above);
+            AdvanceOffsetTo(above);
         }
 
         while (true)
@@ -119,12 +119,12 @@ internal sealed class HybridClock
     /// Returns whether another member's clock reading or version is plausible: not ahead of this clock, or at most one
     /// day and one minute ahead of the local wall clock. The extra minute allows for clock skew.
     /// </summary>
-    public bool IsCredible(ulong seen) => seen <= Now || seen >> CounterBits <= WallMilliseconds + MostBelieved;
+    public bool IsPlausible(ulong remote) => remote <= Now || remote >> CounterBits <= WallMilliseconds + MaxAcceptedLeadMilliseconds;
 
     /// <summary>Advances this clock to a reading received from another member, if that reading is ahead.</summary>
     /// <remarks>
     /// <para>
-    /// A reading that fails <see cref="IsCredible"/> is counted in <see cref="TimesAhead"/> but otherwise ignored.
+    /// A reading that fails <see cref="IsPlausible"/> is counted in <see cref="TimesAhead"/> but otherwise ignored.
     /// Adopting it would spread one member's wrong date to all members for as long as any of them runs.
     /// </para>
     /// <para>
@@ -133,25 +133,25 @@ internal sealed class HybridClock
     /// by another member whose wall clock is slightly behind.
     /// </para>
     /// </remarks>
-    public void Observe(ulong seen)
+    public void Observe(ulong remote)
     {
         ulong now = Now;
         // Record an equal reading too, or this node could generate the same value as its next version.
-        if (seen == now) Atomic.Raise(ref _last, seen);
-        if (seen <= now) return;
+        if (remote == now) Atomic.Raise(ref _last, remote);
+        if (remote <= now) return;
 
-        if (seen >> CounterBits > WallMilliseconds + TooFarAhead)
+        if (remote >> CounterBits > WallMilliseconds + MaxSkewMilliseconds)
         {
             Interlocked.Increment(ref _timesAhead);
         }
 
-        if (!IsCredible(seen)) return;
-        ulong followed = Math.Min(seen, (WallMilliseconds + MostLead) << CounterBits);
-        if (followed <= Now) return;
-        Atomic.Raise(ref _last, followed);
-        Lead(followed);
+        if (!IsPlausible(remote)) return;
+        ulong adopted = Math.Min(remote, (WallMilliseconds + MaxLeadMilliseconds) << CounterBits);
+        if (adopted <= Now) return;
+        Atomic.Raise(ref _last, adopted);
+        AdvanceOffsetTo(adopted);
     }
 
-    private void Lead(ulong seen) =>
-        Atomic.Raise(ref _lead, ((seen >> CounterBits) * TimeSpan.TicksPerMillisecond) - ElapsedTicks);
+    private void AdvanceOffsetTo(ulong remote) =>
+        Atomic.Raise(ref _offsetTicks, ((remote >> CounterBits) * TimeSpan.TicksPerMillisecond) - ElapsedTicks);
 }

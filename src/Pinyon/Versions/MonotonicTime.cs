@@ -15,13 +15,13 @@ internal sealed class MonotonicTime(TimeProvider time)
     public long Now => (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMillisecond) + 1;
 
     /// <summary>
-    /// Waits until <see cref="Now"/> has reached <paramref name="moment"/>, even if a timer fires early.
+    /// Waits until <see cref="Now"/> has reached <paramref name="dueTime"/>, even if a timer fires early.
     /// </summary>
-    public async Task UntilAsync(long moment, CancellationToken cancellationToken)
+    public async Task DelayUntilAsync(long dueTime, CancellationToken cancellationToken)
     {
-        for (long now = Now; now < moment; now = Now)
+        for (long now = Now; now < dueTime; now = Now)
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(moment - now), time, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(dueTime - now), time, cancellationToken);
         }
     }
 }

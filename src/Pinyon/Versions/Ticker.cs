@@ -12,7 +12,7 @@ internal sealed class Ticker : IAsyncDisposable
 {
     // Never disposed, because the event's wait handle is never created.
     private readonly ManualResetEventSlim _stop = new(initialState: false, spinCount: 0);
-    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private Ticker(TimeSpan interval, Action tick) =>
         new Thread(() => Run(interval, tick)) { Name = "pinyon maintenance", IsBackground = true }.UnsafeStart();
@@ -34,12 +34,12 @@ internal sealed class Ticker : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         _stop.Set();
-        return new ValueTask(_ended.Task);
+        return new ValueTask(_stopped.Task);
     }
 
     private void Run(TimeSpan interval, Action tick)
     {
         while (!_stop.Wait(interval)) tick();
-        _ended.SetResult();
+        _stopped.SetResult();
     }
 }

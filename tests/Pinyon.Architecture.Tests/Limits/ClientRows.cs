@@ -18,7 +18,7 @@ internal static class ClientRows
         {
             Resource = "A TLS handshake, where the node has a certificate",
             Bound = "One for each connection",
-            Time = "{HttpCertificate.HandshakeTimeout}",
+            Time = "{HttpsCertificateProvider.HandshakeTimeout}",
             WhenFull = "The connection is closed",
             Test = "HttpsTests.Client_ThatBeginsNoHandshake_LosesItsConnection",
         },
@@ -41,7 +41,7 @@ internal static class ClientRows
         {
             Resource = "A request's body",
             Bound = "{--max-body}",
-            Time = "{TransferTime.Grace}, and 1 s for each {TransferTime.SlowestRate:bytes} that has come",
+            Time = "{TransferTimeout.GracePeriod}, and 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} that has come",
             WhenFull = "413; 408 if it comes too slowly",
             Test = "RequestBodiesTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
         },
@@ -49,14 +49,14 @@ internal static class ClientRows
         {
             Resource = "Answers that a client does not read",
             Bound = "{ServerHost.MaxResponseBuffer:bytes} and one more answer; its connection counts as idle",
-            Time = "{ClientOutput.LongestWait}",
+            Time = "{WriteTimeoutPipe.WriteTimeout}",
             WhenFull = "The connection is closed",
             Test = "UnreadAnswersTests.Clients_ThatNeverRead_KeepNoOtherOutAndHoldNoSockets",
         },
         new()
         {
             Resource = "A JSON body",
-            Bound = "Nested {JsonBody.MaxDepth} deep; {SdcsObject.MaxFields} keys of SDCS",
+            Bound = "Nested {JsonBodyParser.MaxDepth} deep; {SdcsBodyParser.MaxFields} keys of SDCS",
             WhenFull = "400; 413",
             Test = "LrucacheTests.Document_NestedTooDeeply_IsRefusedWithTheLimit",
         },
@@ -85,7 +85,7 @@ internal static class ClientRows
         new()
         {
             Resource = "A line of the shell",
-            Bound = "{Terminal.MaxLine} characters; {ShellText.MostShown:bytes} of a value are shown",
+            Bound = "{Terminal.MaxLineLength} characters; {ShellText.MaxDisplayedBytes:bytes} of a value are shown",
             WhenFull = "The line is refused",
             Test = "ShellCommandsTests.Line_TooLong_IsRefusedAndNotRunInPart",
         },
@@ -93,7 +93,7 @@ internal static class ClientRows
         {
             Resource = "All bodies together",
             Bound = "A quarter of `--memory`, or twice `--max-body` if that is more; "
-                + "{RequestBodies.SmallSize:bytes} of each connection are always accepted",
+                + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} of each connection are always accepted",
             WhenFull = "503",
             Shown = ["clients.bodyBytes"],
             Test = "RequestBodiesTests.Read_WhileOthersHoldAllThereIs_IsBusyAndThenServed",
@@ -101,18 +101,18 @@ internal static class ClientRows
         new()
         {
             Resource = "A long value that a client reads",
-            Bound = "{LongAnswer.PieceSize:bytes} of it in memory beside the store, and "
-                + "{LongAnswer.LargeSendBuffer:bytes} in the system's buffers; with more than {LongAnswer.MostLarge} "
-                + "such readers, {LongAnswer.SmallPiece:bytes} and {ConnectionLimit.SendBuffer:bytes} for the others",
-            Time = "{TransferTime.Grace}, and 1 s for each {TransferTime.SlowestRate:bytes}",
+            Bound = "{StreamingResponse.ChunkSize:bytes} of it in memory beside the store, and "
+                + "{StreamingResponse.LargeSendBuffer:bytes} in the system's buffers; with more than {StreamingResponse.MaxLargeBufferResponses} "
+                + "such readers, {StreamingResponse.SmallChunkSize:bytes} and {ConnectionLimitSetup.DefaultSendBufferSize:bytes} for the others",
+            Time = "{TransferTimeout.GracePeriod}, and 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The connection is closed",
             Test = "LongAnswerTests.Client_ThatReadsSlowly_LosesItsConnection",
         },
         new()
         {
             Resource = "Answers of `/metrics`, and those of the dashboard",
-            Bound = "{ReportPlaces.Places} of each at once",
-            Time = "{ReportPlaces.SendTimeout}, then the request is aborted",
+            Bound = "{ReportLimiter.MaxConcurrentReports} of each at once",
+            Time = "{ReportLimiter.SendTimeout}, then the request is aborted",
             WhenFull = "503",
             Test = "MetricsTests.Scrapes_ThatAreNotRead_AreBounded",
         },
@@ -126,14 +126,14 @@ internal static class ClientRows
         new()
         {
             Resource = "Hot keys on the dashboard",
-            Bound = "{DashboardReports.HotKeys}, and {DashboardReports.LongestKey:bytes} of each",
+            Bound = "{DashboardReports.MaxHotKeys}, and {DashboardReports.MaxKeyLength:bytes} of each",
             WhenFull = "The rest is not shown",
             Test = "DashboardTests.Reports_OfOddKeys_AreShortAndHaveNoValue",
         },
         new()
         {
             Resource = "Lines in the log",
-            Bound = "One of each kind in {StrangersLog.Interval}, with a count",
+            Bound = "One of each kind in {RateLimitedLoggerProvider.Interval}, with a count",
             WhenFull = "Further ones are counted",
             Test = "StrangersLogTests.Flood_OfOneKind_IsALineAMinuteWithACount",
         },
@@ -154,7 +154,7 @@ internal static class ClientRows
         {
             Resource = "Threads of a group's loader",
             Bound = "Twice `max-concurrent-loads` of the group",
-            Time = "{LoadThreads.LongestIdle} without work",
+            Time = "{LoaderTaskScheduler.IdleTimeout} without work",
             WhenFull = "The next load waits for its turn",
             Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
         },
@@ -171,8 +171,8 @@ internal static class ClientRows
         {
             Resource = "Connections of a group to a database host",
             Bound = "{GroupWords.DefaultSqlLoads}, or `max-concurrent-loads`; each counts as "
-                + "{SqlSource.FilesPerLoad} open files",
-            Time = "{SqlLoader.ConnectSeconds} s to open, about {SqlLoader.IdleSeconds} s without work",
+                + "{SqlLoaderOptions.FileDescriptorsPerLoad} open files",
+            Time = "{SqlLoader.ConnectTimeoutSeconds} s to open, about {SqlLoader.IdleTimeoutSeconds} s without work",
             WhenFull = "The next load waits for its turn",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_ManyAtOnce_ShareTheGroupsConnections",
@@ -181,7 +181,7 @@ internal static class ClientRows
         {
             Resource = "A query that hangs",
             Bound = "One for each connection",
-            Time = "As the load; {SqliteLoader.LockSeconds} s for a lock of SQLite",
+            Time = "As the load; {SqliteLoader.LockTimeoutSeconds} s for a lock of SQLite",
             WhenFull = "It is cancelled at the database; a connection that stays silent is closed",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_QueryHangs_IsCancelledAtTheServer",

@@ -23,7 +23,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Rights to load, at an owner",
-            Bound = "{GroupOwner.MaxRightsBytes:bytes} for each group",
+            Bound = "{LocalGroup.MaxLoadLeaseBytes:bytes} for each group",
             Time = "While their callers extend them, and 12 s more",
             WhenFull = "The factories of other keys run uncached",
             Test = "RightToLoadTests.Rights_BeyondTheirBytes_AreRefusedAndTheirFactoriesRunUncached",
@@ -31,7 +31,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Factories of one key",
-            Bound = "{LoadRight.MostLoads} with the right to load",
+            Bound = "{LoadLease.MaxTokens} with the right to load",
             Time = "`MaximumFactoryTime`",
             WhenFull = "Other callers wait",
             Test = "RightToLoadTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstIsKept",
@@ -39,7 +39,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Removed tags, at every member and in any group",
-            Bound = "1/{GroupOwner.FloorPart} of the group's memory, {EntryFloors.TagBytes} bytes each",
+            Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory, {InvalidationWatermarks.BytesPerTag} bytes each",
             Time = "Ten minutes, and for as long as a member is down",
             WhenFull = "The oldest quarter is merged, which also removes older entries with other tags",
             Test = "EntryFloorsTests.TagFloors_MoreThanTheTableHolds_HideTooMuchRatherThanTooLittleAndAreCounted",

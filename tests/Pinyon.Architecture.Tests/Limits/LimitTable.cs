@@ -162,8 +162,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Loads that go on after the member that asked for them has cancelled",
-            Bound = "{PeerReads.MostDelayed} keys",
-            Time = "{PeerReads.CancelDelay}",
+            Bound = "{PeerReadHandler.MaxDelayedCancellations} keys",
+            Time = "{PeerReadHandler.CancelDelay}",
             WhenFull = "The next one is cancelled at once",
             Shown = ["groups.*.localLoadErrors"],
             Test = "LoadsDuringLossTests.Loads_ThatAMemberCancels_GoOnOnlyUpToALimit",
@@ -259,8 +259,8 @@ internal static class LimitTable
             Resource = "Long values that are being received",
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
             Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; "
-                + "while others wait {LongWrites.Grace}, "
-                + "and 1 s for each {LongWrites.SlowestRate:bytes} that has come",
+                + "while others wait {LargeValueWriter.RateGracePeriod}, "
+                + "and 1 s for each {LargeValueWriter.MinBytesPerSecond:bytes} that has come",
             WhenFull = "The next write waits for its turn, and fails with 503 at its deadline",
             Test = "LongValueTests.Set_WhileASlowOneHasTheRoom_TakesItFromThatOne",
         },
@@ -280,8 +280,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Copies of hot entries of other members",
-            Bound = "1/{GroupCopies.CachePart} of the group's memory",
-            Time = "{EntryTimes.CopyLife:ms}",
+            Bound = "1/{NearCacheCoordinator.CacheMemoryDivisor} of the group's memory",
+            Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Others are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
             Test = "CopyCacheTests.Keep_OfMoreThanFits_StaysWithinTheMemory",
@@ -289,8 +289,8 @@ internal static class LimitTable
         new()
         {
             Resource = "The list of members with copies of this node's entries",
-            Bound = "1/{GroupCopies.TablePart} of the group's memory",
-            Time = "{EntryTimes.CopyLife:ms}",
+            Bound = "1/{NearCacheCoordinator.TableMemoryDivisor} of the group's memory",
+            Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "No copy is granted",
             Shown = ["groups.*.nearCache.granted"],
             Test = "CopyTableTests.Grant_WhenTheTableIsFull_IsRefusedUntilRecordsAreOver",
@@ -341,7 +341,7 @@ internal static class LimitTable
         new()
         {
             Resource = "A page of a scan",
-            Bound = "{KeyScan.MostListed} keys, {KeyScan.FullPage:bytes}",
+            Bound = "{LocalKeyScanner.MaxListedPerPage} keys, {LocalKeyScanner.MaxPageKeyBytes:bytes}",
             WhenFull = "The rest comes with the next page",
             Test = "ScanTests.Scan_OfLongKeys_EndsItsPageByBytes",
         },

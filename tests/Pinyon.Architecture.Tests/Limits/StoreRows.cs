@@ -8,7 +8,7 @@ internal static class StoreRows
         new()
         {
             Resource = "Backplane messages of other members that subscribers are handling",
-            Bound = "{Channels.MaxHandled}, of {Channels.MaxBytes:bytes} each",
+            Bound = "{PubSubService.MaxConcurrentMessages}, of {PubSubService.MaxMessageBytes:bytes} each",
             Time = "Until the subscriber returns; FusionCache makes one request for it at most",
             WhenFull = "The publisher receives `busy` and retries later",
             Test = "ChannelsTests.Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone",

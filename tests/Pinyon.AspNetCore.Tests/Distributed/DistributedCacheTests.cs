@@ -25,7 +25,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
         services.AddPinyon("other", options => options.MemoryBytes = 16 << 20).AddDistributedCache();
         await using ServiceProvider provider = services.BuildServiceProvider();
 
-        var cache = provider.GetRequiredService<IDistributedCache>().ShouldBeOfType<DistributedCache>();
+        var cache = provider.GetRequiredService<IDistributedCache>().ShouldBeOfType<PinyonDistributedCache>();
         await cache.SetAsync("key", [1], Token);
 
         (await provider.GetRequiredKeyedService<IDistributedCache>("other").GetAsync("key", Token)).ShouldBeNull();

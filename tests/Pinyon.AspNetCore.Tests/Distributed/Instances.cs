@@ -36,7 +36,7 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
     /// <summary>Keys that a member owns.</summary>
     public static IEnumerable<string> KeysOf(WebApplication app, int member) => Enumerable.Range(0, 100_000)
         .Select(i => $"key-{i}")
-        .Where(key => app.Services.GetRequiredService<PinyonNode>().OwnerOf(key).Name == $"n{member}");
+        .Where(key => app.Services.GetRequiredService<PinyonNode>().GetOwner(key).Name == $"n{member}");
 
     public async Task StartAsync(Action<PinyonBuilder> add, Action<WebApplication>? map = null)
     {

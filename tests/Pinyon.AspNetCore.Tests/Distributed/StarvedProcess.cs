@@ -48,8 +48,8 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
 
     public static void SpareThreads()
     {
-        SpareThread[] spares = [.. Enumerable.Range(0, SpareThread.Most + 1).Select(_ => new SpareThread())];
-        Minimum.ShouldBe(PoolThreads + SpareThread.Most);
+        SpareThread[] spares = [.. Enumerable.Range(0, SpareThread.MaxSpareThreads + 1).Select(_ => new SpareThread())];
+        Minimum.ShouldBe(PoolThreads + SpareThread.MaxSpareThreads);
 
         ThreadPool.SetMinThreads(7, 1);
         Array.ForEach(spares, spare => spare.Dispose());

@@ -13,11 +13,11 @@ internal sealed class CutTransport(PeerTransport real) : IPeerTransport
 
     private sealed class CutPeer(CutTransport transport, Member member, IPeer real) : IPeer
     {
-        public ValueTask<PeerReply> AskAsync(
+        public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
             transport.IsCut?.Invoke(member, request.Operation) is true
                 ? ValueTask.FromException<PeerReply>(new PeerException(PeerFailure.TimedOut, "It is cut off."))
-                : real.AskAsync(request, timeout, cancellationToken);
+                : real.SendAsync(request, timeout, cancellationToken);
 
         public void Dispose() => real.Dispose();
     }

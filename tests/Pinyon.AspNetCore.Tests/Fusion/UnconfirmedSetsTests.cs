@@ -8,7 +8,7 @@ public sealed class UnconfirmedSetsTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
     private readonly List<string> _sent = [];
-    private readonly UnconfirmedSets _sets;
+    private readonly NotificationRetryQueue _sets;
     private CacheFailure? _failure;
 
     public UnconfirmedSetsTests() => _sets = new(SendAsync, _time);
@@ -34,7 +34,7 @@ public sealed class UnconfirmedSetsTests : IDisposable
     {
         for (int round = 0; round < 2; round++)
         {
-            for (char key = 'a'; key < 'f'; key++) await FailAsync(new string(key, UnconfirmedSets.MaxBytes / 7), 1);
+            for (char key = 'a'; key < 'f'; key++) await FailAsync(new string(key, NotificationRetryQueue.MaxBytes / 7), 1);
 
             Heal().Count.ShouldBe(3);
         }

@@ -42,11 +42,11 @@ internal sealed class Application : ILogger, ILoggerProvider
             await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
         }
 
-        await all[0].Node.Group("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
-        foreach (Application each in all) (await each.Node.Group("default").GetAsync("pine", Token)).ShouldNotBeNull();
+        await all[0].Node.GetGroup("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
+        foreach (Application each in all) (await each.Node.GetGroup("default").GetAsync("pine", Token)).ShouldNotBeNull();
     }
 
-    private bool IsSettled => Node.Statistics is { LinksDown: 0, Handoff: { SlotsLeaving: 0, SlotsAwaited: 0 } };
+    private bool IsSettled => Node.Statistics is { LinksDown: 0, Migration: { SlotsMigrating: 0, SlotsImporting: 0 } };
 
     public Task StartAsync() => _host.StartAsync(Token);
 

@@ -17,7 +17,7 @@ public sealed class DevelopmentTests : IDisposable
 
         await Application.ShouldFormAClusterAsync(a, b, c);
 
-        a.Services.GetRequiredService<PeerPort>().Server!.EndPoint.Address.ShouldBe(IPAddress.Loopback);
+        a.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint.Address.ShouldBe(IPAddress.Loopback);
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class DevelopmentTests : IDisposable
 
         await app.StartAsync();
 
-        app.Services.GetRequiredService<PeerPort>().Server.ShouldBeNull();
+        app.Services.GetRequiredService<NodeHostedService>().Server.ShouldBeNull();
         app.Log.Any(line => line.Contains($"Warning: {app.Node.Self.Name} is alone")).ShouldBe(warns);
     }
 
@@ -78,11 +78,11 @@ public sealed class DevelopmentTests : IDisposable
         using TcpListener living = new(IPAddress.Loopback, 0);
         living.Start();
         int port = ((IPEndPoint)living.LocalEndpoint).Port;
-        using var first = new LocalInstances(_root.FullName, "shop", port);
-        first.Enter();
-        new LocalInstances(_root.FullName, "shop", port: 0).Enter();   // a port that can always be bound
+        using var first = new LocalInstanceRegistry(_root.FullName, "shop", port);
+        first.Register();
+        new LocalInstanceRegistry(_root.FullName, "shop", port: 0).Register();   // a port that can always be bound
 
-        using (var next = new LocalInstances(_root.FullName, "shop", port: 1)) next.Enter().ShouldBe([port]);
+        using (var next = new LocalInstanceRegistry(_root.FullName, "shop", port: 1)) next.Register().ShouldBe([port]);
 
         _root.GetFiles().ShouldHaveSingleItem().Extension.ShouldBe($".{port}");
     }

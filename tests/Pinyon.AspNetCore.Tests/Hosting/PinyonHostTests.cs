@@ -15,8 +15,8 @@ public sealed class PinyonHostTests
         await using PinyonHost staying = await StartAsync("a", members);
         await using PinyonHost leaving = await StartAsync("b", members);
         string key = Enumerable.Range(0, 100).Select(number => $"key{number}")
-            .First(candidate => staying.Node.OwnerOf(candidate).Name == "b");
-        Group users = staying.Node.Group("users");
+            .First(candidate => staying.Node.GetOwner(candidate).Name == "b");
+        CacheGroup users = staying.Node.GetGroup("users");
         await users.SetAsync(key, new CacheValue("630"u8.ToArray()), Token);
 
         await leaving.DisposeAsync();

@@ -62,7 +62,7 @@ public sealed class UseMembersTests
     public async Task Start_FaultsOfCodeAndConfigurationInTwoCaches_AreOneMessage()
     {
         using var app = new Application(
-            pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").UseCluster()
+            pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").JoinAsLiteMember()
                 .Services.AddPinyon("far", _ => { }).UseDns("shop"),
             "Pinyon:Dns=shop:1", "Pinyon:AdvertisedEndpoint=10.0.0.2:1", "Pinyon:Etcd:Endpoints=http://etcd:2379");
 

@@ -150,7 +150,7 @@ public sealed class FailSafeTests
         (await guest.Get<PinyonHybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeTrue();
         await trio.A.RemoveAsync(Key);
 
-        trio.Cluster.Cut(guest);
+        trio.Cluster.Partition(guest);
 
         (await guest.Get<PinyonHybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeFalse();
     });
@@ -225,7 +225,7 @@ public sealed class FailSafeTests
             for (int i = 0; i < 50; i++)
             {
                 await trio.A.SetAsync($"ab{i}", i);
-                lives.Add((await trio.Nodes[0].Group("hybrid").GetAsync($"ab{i}"))!.Value.TimeToLive!.Value / Second);
+                lives.Add((await trio.Nodes[0].GetGroup("hybrid").GetAsync($"ab{i}"))!.Value.TimeToLive!.Value / Second);
             }
 
             lives.ShouldAllBe(life => life >= 20 && life <= 30);

@@ -36,7 +36,7 @@ public sealed class FirstLevelTests
     public void Set_WithAHolderThatIsCutOff_WaitsForItsLease() => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
-        trio.Cluster.Cut(trio.Nodes[1]);
+        trio.Cluster.Partition(trio.Nodes[1]);
 
         await trio.B.SetAsync(Key, "new");
 
@@ -81,9 +81,9 @@ public sealed class FirstLevelTests
             pinyon.AddHybridCache().Configure(node => (node.Weight, node.MemoryBytes) = (0, 1 << 20)));
         await trio.GetAsync(trio.A, "kept");
         await trio.A.RemoveByTagAsync(Enumerable.Range(0, 300).Select(i => $"{i}"));
-        small.Group("hybrid").Statistics.TagFloorsMerged.ShouldBePositive();
+        small.GetGroup("hybrid").Statistics.TagWatermarksMerged.ShouldBePositive();
 
-        foreach (var floors in small.Node.Handler.Floors) trio.Nodes[0].Node.Handler.Cleared(floors);
+        foreach (var floors in small.Node.Handler.Watermarks) trio.Nodes[0].Node.Handler.OnWatermarksReceived(floors);
 
         await trio.PassAsync(1);
         await trio.ShouldAllHaveAsync("kept");
@@ -94,7 +94,7 @@ public sealed class FirstLevelTests
         async trio =>
         {
             await trio.WarmAsync("old");
-            trio.Cluster.Cut(trio.Nodes[0], trio.Nodes[1]);
+            trio.Cluster.Partition(trio.Nodes[0], trio.Nodes[1]);
 
             await trio.A.RemoveByTagAsync("tree");
 
@@ -110,7 +110,7 @@ public sealed class FirstLevelTests
         await cache.RemoveByTagAsync("opens its links");
         await cache.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache }, ["tree"]);
         await trio.PassAsync(0.1);
-        trio.Cluster.Cut(guest, trio.Nodes[1]);
+        trio.Cluster.Partition(guest, trio.Nodes[1]);
 
         await trio.A.RemoveByTagAsync("tree");
 
@@ -121,7 +121,7 @@ public sealed class FirstLevelTests
     public void Tag_RemovedByAnInstanceThatAloneHasLostTheOwner_IsPassedOn() => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
-        trio.Cluster.Cut(trio.Nodes[0], trio.Nodes[1]);
+        trio.Cluster.Partition(trio.Nodes[0], trio.Nodes[1]);
         await trio.PassAsync(3);
         await trio.Nodes[1].Node.PingAsync(trio.Nodes[0].Name);
 
@@ -136,7 +136,7 @@ public sealed class FirstLevelTests
     public void Tag_RemovedWhileTheOwnerIsAway_IsGoneWhenItIsBack(int seconds) => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old", new() { Expiration = TimeSpan.FromHours(1) });
-        trio.Cluster.Cut(trio.Nodes[0]);
+        trio.Cluster.Partition(trio.Nodes[0]);
 
         await trio.A.RemoveByTagAsync("tree");
 
@@ -264,7 +264,7 @@ public sealed class FirstLevelTests
         {
             for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
 
-            (trio.Loads, trio.Count(HybridEventKind.LocalHit)).ShouldBe((1, 0));
+            (trio.Loads, trio.Count(HybridCacheEventKind.LocalHit)).ShouldBe((1, 0));
         },
         options =>
         {
@@ -288,7 +288,7 @@ public sealed class FirstLevelTests
                 await trio.A.SetAsync($"{i}", Value);
             }
 
-            trio.Count(HybridEventKind.Evicted).ShouldBe(90);
+            trio.Count(HybridCacheEventKind.Evicted).ShouldBe(90);
         },
         options =>
         {

@@ -29,7 +29,7 @@ public sealed class HybridEventTests
             listener.RecordObservableInstruments();
 
             seen["pinyon.hybrid.events hybrid local_hit"].ShouldBe(3);
-            GroupStatistics group = trio.Nodes[1].Group("hybrid").Statistics;
+            GroupStatistics group = trio.Nodes[1].GetGroup("hybrid").Statistics;
             (group.Gets, group.Hits, group.LocalLoads).ShouldBe((5, 3, 1));
             seen["pinyon.hybrid.tag.events hybrid miss tree"].ShouldBe(1);
             seen["pinyon.hybrid.local.entries hybrid"].ShouldBe(1);
@@ -51,7 +51,7 @@ public sealed class HybridEventTests
             options =>
             {
                 options.MaximumKeyLength = 3;
-                options.LogLevels[HybridEventKind.InvalidKey] = LogLevel.Error;
+                options.LogLevels[HybridCacheEventKind.InvalidKey] = LogLevel.Error;
                 options.OnEvent = _ => throw new FormatException();
             },
             pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));

@@ -17,7 +17,7 @@ public sealed class HybridPageTests
                 options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromMinutes(10) };
                 options.EntryOptionsByPrefix["user:"] =
                     new() { Expiration = TimeSpan.FromMinutes(1), SchemaVersion = 2 };
-                options.LogLevels[HybridEventKind.FactoryFailed] = LogLevel.Error;
+                options.LogLevels[HybridCacheEventKind.FactoryFailed] = LogLevel.Error;
             })
             .AddKeyedHybridCache("pages", options => options.MaximumPayloadBytes = 8 << 20)
             .AddGroup("hybrid", group => group.ReplicaCount = 1);

@@ -45,7 +45,7 @@ public sealed partial class PayloadTests
             (await trio.A.GetOrCreateAsync(Key, _ => ValueTask.FromResult(new Tree { Age = 1 }))).Age.ShouldBe(1);
         }
 
-        trio.Count(HybridEventKind.Unreadable).ShouldBe(3);
+        trio.Count(HybridCacheEventKind.DeserializationFailed).ShouldBe(3);
         await next.RemoveAsync(Key);
         (await trio.A.TryGetAsync<Tree>(Key)).Found.ShouldBeFalse();
     });
@@ -53,7 +53,7 @@ public sealed partial class PayloadTests
     [Fact]
     public void Payload_CutOrDamagedAtAnyByte_IsAMissOrAValue() => Trio.Run(async trio =>
     {
-        Group group = trio.Nodes[0].Group("hybrid");
+        CacheGroup group = trio.Nodes[0].GetGroup("hybrid");
         await trio.A.SetAsync(Key, new Tree(), new PinyonEntryOptions { IsFailSafeEnabled = true }, ["tree"]);
         byte[] whole = (await group.GetAsync(Key))!.Value.Value.ToArray();
 
@@ -67,9 +67,9 @@ public sealed partial class PayloadTests
     });
 
     [Theory]
-    [InlineData("fails to write", HybridEventKind.Unwritable)]
-    [InlineData("is longer than the limit", HybridEventKind.TooLarge)]
-    public void Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne(string value, HybridEventKind kind) =>
+    [InlineData("fails to write", HybridCacheEventKind.SerializationFailed)]
+    [InlineData("is longer than the limit", HybridCacheEventKind.TooLarge)]
+    public void Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne(string value, HybridCacheEventKind kind) =>
         Trio.Run(
             async trio =>
             {
@@ -103,7 +103,7 @@ public sealed partial class PayloadTests
         {
             TypedGroup<Tree>[] trees = [.. trio.Nodes.Select(node => node.Get<TypedGroup<Tree>>())];
 
-            (await trees[1].TryGetAsync("7")).ShouldBeNull();
+            (await trees[1].GetIfPresentAsync("7")).ShouldBeNull();
             (await trees[1].GetAsync("7"))!.Age.ShouldBe(7);
             (await trees[1].GetAsync("none")).ShouldBeNull();
             await trees[2].SetAsync("7", new Tree { Age = 8 });

@@ -29,11 +29,11 @@ public sealed class RealThreadsTests
     public async Task Time_OfAHit_IsNeverBeforeTheExactOne()
     {
         var exact = new MonotonicTime(TimeProvider.System);
-        var coarse = new CoarseTime(exact, TimeProvider.System);
+        var coarse = new CoarseClock(exact, TimeProvider.System);
 
-        await exact.UntilAsync(500, CancellationToken.None);
+        await exact.DelayUntilAsync(500, CancellationToken.None);
 
-        coarse.Latest.ShouldBeInRange(500, exact.Now + 60_000);
+        coarse.UpperBound.ShouldBeInRange(500, exact.Now + 60_000);
     }
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class RealThreadsTests
         await using var apps = new Instances(1, 1, 0);
         (int origin, int acknowledged, int hits) = (0, 0, 0);
         await apps.StartAsync(pinyon => pinyon.AddHybridCache(options => options.OnEvent = happened =>
-            Interlocked.Add(ref hits, happened.Kind is HybridEventKind.LocalHit ? 1 : 0)));
+            Interlocked.Add(ref hits, happened.Kind is HybridCacheEventKind.LocalHit ? 1 : 0)));
 
         var writer = Task.Run(async () =>
         {

@@ -264,7 +264,7 @@ public sealed class RightToLoadTests
     public void Instance_ThatOwnsNothingAndIsCutOff_RunsItsFactoriesItself() => Trio.Run(async trio =>
     {
         VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
-        trio.Cluster.Cut(guest);
+        trio.Cluster.Partition(guest);
 
         (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "alone")).ShouldBe("alone");
 
@@ -310,11 +310,11 @@ public sealed class RightToLoadTests
             string[] keys = [.. Enumerable.Range(0, 500).Select(i => $"{{{Key}}}{i}".PadRight(20_000))];
 
             await LoadAllAsync();
-            int refused = trio.Count(HybridEventKind.ClusterFailed);
+            int refused = trio.Count(HybridCacheEventKind.ClusterFailed);
             await LoadAllAsync();
 
             refused.ShouldBe(keys.Length - ((8 << 20) / 20_512));
-            trio.Count(HybridEventKind.ClusterFailed).ShouldBe(refused);
+            trio.Count(HybridCacheEventKind.ClusterFailed).ShouldBe(refused);
 
             Task LoadAllAsync() => Task.WhenAll(keys.Select(key => trio.A.GetOrCreateAsync(key, async _ =>
             {

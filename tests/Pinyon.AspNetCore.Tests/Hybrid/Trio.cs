@@ -4,7 +4,7 @@ using Pinyon.Testing;
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
 /// <summary>Three instances of an application with a HybridCache, in virtual time, and one key among them.</summary>
-internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
+internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events)
 {
     public const string Key = "pine";
 
@@ -13,7 +13,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
     public VirtualCluster Cluster => cluster;
 
     /// <summary>The owner of the key first.</summary>
-    public VirtualNode[] Nodes { get; } = [.. cluster.Nodes.OrderBy(node => node != cluster.OwnerOf(Key))];
+    public VirtualNode[] Nodes { get; } = [.. cluster.Nodes.OrderBy(node => node != cluster.GetOwner(Key))];
 
     public PinyonHybridCache Owner => Nodes[0].Get<PinyonHybridCache>();
 
@@ -23,14 +23,14 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
 
     public PinyonHybridCache[] All => [.. cluster.Nodes.Select(node => node.Get<PinyonHybridCache>())];
 
-    public int Loads => Count(HybridEventKind.Load);
+    public int Loads => Count(HybridCacheEventKind.Load);
 
     public double Seconds => (cluster.Time.GetUtcNow() - _began).TotalSeconds;
 
     public static void Run(
         Func<Trio, Task> test, Action<PinyonHybridCacheOptions>? configure = null, Action<PinyonBuilder>? more = null)
     {
-        List<HybridEvent> events = [];
+        List<HybridCacheEvent> events = [];
         VirtualCluster.Run(3, Add, cluster => test(new Trio(cluster, events)));
 
         void Add(PinyonBuilder pinyon)
@@ -40,7 +40,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
         }
     }
 
-    public int Count(HybridEventKind kind) => events.Count(happened => happened.Kind == kind);
+    public int Count(HybridCacheEventKind kind) => events.Count(happened => happened.Kind == kind);
 
     public Task PassAsync(double seconds) => cluster.AdvanceAsync(TimeSpan.FromSeconds(seconds));
 
@@ -70,9 +70,9 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridEvent> events)
             foreach (PinyonHybridCache cache in All) await GetAsync(cache, value, options: options);
         }
 
-        int hits = Count(HybridEventKind.LocalHit);
+        int hits = Count(HybridCacheEventKind.LocalHit);
         await ShouldAllHaveAsync(value);
-        Count(HybridEventKind.LocalHit).ShouldBe(hits + All.Length);
+        Count(HybridCacheEventKind.LocalHit).ShouldBe(hits + All.Length);
     }
 
     public async Task ShouldAllHaveAsync(string? value)

@@ -11,7 +11,7 @@ public sealed class StoresUnderFaultsTests
         pinyon => pinyon.AddDistributedCache(),
         async cluster =>
         {
-            VirtualNode owner = cluster.OwnerOf("session");
+            VirtualNode owner = cluster.GetOwner("session");
             IDistributedCache cache = cluster.Nodes.First(node => node != owner).Get<IDistributedCache>();
             await cache.SetAsync("session", [1], CancellationToken.None);
 

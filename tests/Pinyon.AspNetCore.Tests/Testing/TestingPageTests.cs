@@ -20,16 +20,16 @@ public sealed class TestingPageTests
             }),
             async cluster =>
             {
-                foreach (VirtualNode node in cluster.Nodes) await node.Group("prices").GetAsync("pine");
+                foreach (VirtualNode node in cluster.Nodes) await node.GetGroup("prices").GetAsync("pine");
                 Assert.Equal(1, prices.Count);
 
                 await cluster.AdvanceAsync(2 * life);
-                await cluster.Nodes[0].Group("prices").GetAsync("pine");
+                await cluster.Nodes[0].GetGroup("prices").GetAsync("pine");
                 Assert.Equal(2, prices.Count);
 
-                cluster.Kill(cluster.OwnerOf("pine"));
-                Assert.NotNull(await cluster.Nodes[0].Group("prices").GetAsync("pine"));
-                Assert.Equal(3, prices.CountOf("pine"));
+                cluster.Kill(cluster.GetOwner("pine"));
+                Assert.NotNull(await cluster.Nodes[0].GetGroup("prices").GetAsync("pine"));
+                Assert.Equal(3, prices.GetCount("pine"));
             });
     }
 

@@ -21,7 +21,7 @@ public sealed class VirtualClusterTests
     [Fact]
     public void Cut_OfTheOwner_HidesWritesFromItUntilItIsHealed() => Run(async (cluster, owner, other) =>
     {
-        cluster.Cut(owner);
+        cluster.Partition(owner);
         (await GetAsync(other)).ShouldBeNull();
         await SetAsync(other, "two");
         (await GetAsync(owner)).ShouldBe("one");
@@ -34,7 +34,7 @@ public sealed class VirtualClusterTests
     [Fact]
     public void Cut_BetweenTwo_LeavesTheThirdConnected() => Run(async (cluster, owner, other) =>
     {
-        cluster.Cut(owner, other);
+        cluster.Partition(owner, other);
 
         (await other.Node.PingAsync(owner.Name)).ShouldBeFalse();
         (await GetAsync(cluster.Nodes.Except([owner, other]).Single())).ShouldBe("one");
@@ -60,9 +60,9 @@ public sealed class VirtualClusterTests
         cluster.Kill(owner);
 
         (await GetAsync(other)).ShouldBeNull();
-        Should.Throw<InvalidOperationException>(() => owner.Group()).Message.ShouldEndWith("was killed or stopped.");
+        Should.Throw<InvalidOperationException>(() => owner.GetGroup()).Message.ShouldEndWith("was killed or stopped.");
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
-        cluster.OwnerOf(Key).ShouldNotBe(owner);
+        cluster.GetOwner(Key).ShouldNotBe(owner);
     });
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class VirtualClusterTests
     public void Add_WithTheSetupOfProduction_KeepsOnlyItsWeight() => Run(async (cluster, _, _) =>
     {
         VirtualNode web = await cluster.AddAsync(pinyon =>
-            pinyon.UseCluster("pinyon:7946").Configure(options => options.PeerSecretFile = "missing"));
+            pinyon.JoinAsLiteMember("pinyon:7946").Configure(options => options.PeerSecretFile = "missing"));
 
         (await GetAsync(web)).ShouldBe("one");
         web.Node.Members.Length.ShouldBe(3);
@@ -132,7 +132,7 @@ public sealed class VirtualClusterTests
     private static void Run(Func<VirtualCluster, VirtualNode, VirtualNode, Task> test) =>
         VirtualCluster.Run(3, _ => { }, async cluster =>
         {
-            VirtualNode owner = cluster.OwnerOf(Key);
+            VirtualNode owner = cluster.GetOwner(Key);
             await SetAsync(owner, "one");
             await test(cluster, owner, cluster.Nodes.First(node => node != owner));
         });
@@ -145,8 +145,8 @@ public sealed class VirtualClusterTests
     }
 
     private static ValueTask SetAsync(VirtualNode node, string value) =>
-        node.Group().SetAsync(Key, new CacheValue(Encoding.UTF8.GetBytes(value)));
+        node.GetGroup().SetAsync(Key, new CacheValue(Encoding.UTF8.GetBytes(value)));
 
     private static async Task<string?> GetAsync(VirtualNode node) =>
-        await node.Group().GetAsync(Key) is { } entry ? Encoding.UTF8.GetString(entry.Value.Span) : null;
+        await node.GetGroup().GetAsync(Key) is { } entry ? Encoding.UTF8.GetString(entry.Value.Span) : null;
 }

@@ -43,7 +43,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     [MemberData(nameof(Libraries))]
     public void Package_OfALibrary_IsCompleteAndPinsOnlyOurOwn(string library)
     {
-        string version = typeof(Group).Assembly.GetName().Version!.ToString(3);
+        string version = typeof(CacheGroup).Assembly.GetName().Version!.ToString(3);
         string file = Path.Combine(application.Feed, $"{library}.{version}");
         using ZipArchive package = ZipFile.OpenRead($"{file}.nupkg"), symbols = ZipFile.OpenRead($"{file}.snupkg");
         ILookup<string, XElement> manifest = XDocument.Load(package.GetEntry($"{library}.nuspec")!.Open())

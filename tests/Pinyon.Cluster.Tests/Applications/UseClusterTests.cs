@@ -33,11 +33,11 @@ public sealed class UseClusterTests : IAsyncLifetime
         using IHost reader = Build("users"), writer = Build("users", "carts");
         await reader.StartAsync(Token);
         await writer.StartAsync(Token);
-        (Group read, Group written) = (GroupOf(reader, "users"), GroupOf(writer, "users"));
+        (CacheGroup read, CacheGroup written) = (GroupOf(reader, "users"), GroupOf(writer, "users"));
 
         await written.SetAsync("Tom", new CacheValue("630"u8.ToArray()), Token);
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        while (read.Statistics.Copies.Hits == 0) await read.GetAsync("Tom", limit.Token);
+        while (read.Statistics.NearCache.Hits == 0) await read.GetAsync("Tom", limit.Token);
         await written.SetAsync("Tom", new CacheValue("631"u8.ToArray()), Token);
         await GroupOf(writer, "carts").ClearAsync(Token);   // the reader has no such group
         (await CachedAsync(writer, "one"), await CachedAsync(reader, "two")).ShouldBe(("one", "one"));
@@ -64,13 +64,13 @@ public sealed class UseClusterTests : IAsyncLifetime
         .GetRequiredService<HybridCache>()
         .GetOrCreateAsync("pine", _ => ValueTask.FromResult(made), cancellationToken: Token);
 
-    private static Group GroupOf(IHost host, string name) => host.Services.GetRequiredKeyedService<Group>(name);
+    private static CacheGroup GroupOf(IHost host, string name) => host.Services.GetRequiredKeyedService<CacheGroup>(name);
 
     private IHost Build(params string[] groups)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         PinyonBuilder pinyon = builder.AddPinyon(options => options.RequestTimeout = TimeSpan.FromMinutes(1))
-            .UseCluster(_cluster.Nodes[0].Peer)
+            .JoinAsLiteMember(_cluster.Nodes[0].Peer)
             .AddHybridCache();
         foreach (string group in groups) pinyon.AddGroup(group);
         return builder.Build();

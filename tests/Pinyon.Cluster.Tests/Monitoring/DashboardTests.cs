@@ -183,7 +183,7 @@ public sealed class DashboardTests(Chromium chromium)
         bytes.ShouldBeInRange(20_000, 150_000);
     }
 
-    private static async Task HeatAsync(Group group, CacheKey key, int reads)
+    private static async Task HeatAsync(CacheGroup group, CacheKey key, int reads)
     {
         await group.SetAsync(key, Nut, Cancellation);
         for (int i = 0; i < reads; i++) await group.GetAsync(key, Cancellation);

@@ -27,7 +27,7 @@ internal sealed class WebNode : IAsyncDisposable
 
     public PinyonNode Node => App.Services.GetRequiredService<PinyonNode>();
 
-    public Group Group => Node.Group("default");
+    public CacheGroup Group => Node.GetGroup("default");
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 

@@ -39,15 +39,15 @@ public sealed class BulkClientTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("Late", PeerFailure.Broken)]
+    [InlineData("Late", PeerFailure.InvalidMessage)]
     [InlineData("Unavailable", PeerFailure.Unreachable)]
-    [InlineData("Html", PeerFailure.Broken)]
-    [InlineData("NoMessage", PeerFailure.Broken)]
-    [InlineData("Half", PeerFailure.Broken)]
-    [InlineData("Twice", PeerFailure.Broken)]
-    [InlineData("Short", PeerFailure.Broken)]
-    [InlineData("Huge", PeerFailure.Broken)]
-    [InlineData("Garbage", PeerFailure.Broken)]
+    [InlineData("Html", PeerFailure.InvalidMessage)]
+    [InlineData("NoMessage", PeerFailure.InvalidMessage)]
+    [InlineData("Half", PeerFailure.InvalidMessage)]
+    [InlineData("Twice", PeerFailure.InvalidMessage)]
+    [InlineData("Short", PeerFailure.InvalidMessage)]
+    [InlineData("Huge", PeerFailure.InvalidMessage)]
+    [InlineData("Garbage", PeerFailure.InvalidMessage)]
     [InlineData("Reset", PeerFailure.Unreachable)]
     [InlineData("ResetWithin", PeerFailure.Unreachable)]
     internal async Task Ask_MemberBreaksTheProtocol_FailsAndHoldsNothing(string how, PeerFailure failure)
@@ -56,7 +56,7 @@ public sealed class BulkClientTests : IAsyncLifetime
             endpoints => Misbehaviour.Map(endpoints, Misbehaviour.All[how]));
         using BulkClient client = Connect(host.Address.Port);
 
-        PeerException fault = await FailAsync(client.AskAsync(PeerRequests.Get("k"u8), Long, Token));
+        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
 
         fault.Failure.ShouldBe(failure, fault.ToString());
         fault.WasNeverSent.ShouldBeFalse();
@@ -74,13 +74,13 @@ public sealed class BulkClientTests : IAsyncLifetime
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
         }));
         using BulkClient client = Connect(host.Address.Port);
-        Task<PeerException> failing = FailAsync(client.AskAsync(PeerRequests.Get("k"u8), Long, Token));
-        while (_time.UntilNext != CallLimits.StepTime) await Task.Yield();   // until it waits for the rest
+        Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();   // until it waits for the rest
 
-        _time.Advance(CallLimits.StepTime);
+        _time.Advance(BulkCallTimeouts.ProgressTimeout);
 
         (await failing).Message.ShouldContain("less than 65536 bytes moved in 5 s");
-        _budgets.RepliesTaken.Statistics.Bytes.ShouldBe(0);
+        _budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class BulkClientTests : IAsyncLifetime
         int port = ((IPEndPoint)reserved.LocalEndPoint!).Port;
         using BulkClient client = Connect(port);
 
-        PeerException fault = await FailAsync(client.AskAsync(PeerRequests.Get("k"u8), Long, Token));
+        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
 
         fault.Message.ShouldBe($"node2 (127.0.0.1:{port}) is unreachable: connection refused");
         fault.WasNeverSent.ShouldBeTrue();
@@ -101,7 +101,7 @@ public sealed class BulkClientTests : IAsyncLifetime
     public async Task Ask_NoAnswerInTime_IsTimedOutAndTheHandlerIsCancelled()
     {
         _handler.Wait(heedsItsToken: true);
-        Task<PeerException> failing = FailAsync(_client.AskAsync(PeerRequests.Get("k"u8), Long, Token));
+        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
         await _handler.Arrived;
 
         _time.Advance(Long);
@@ -114,7 +114,7 @@ public sealed class BulkClientTests : IAsyncLifetime
     public async Task Ask_ClosedMeanwhile_IsUnreachableAndTheHandlerIsCancelled()
     {
         _handler.Wait(heedsItsToken: true);
-        Task<PeerException> failing = FailAsync(_client.AskAsync(PeerRequests.Get("k"u8), Long, Token));
+        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
         await _handler.Arrived;
 
         _client.Dispose();
@@ -123,7 +123,7 @@ public sealed class BulkClientTests : IAsyncLifetime
         (fault.Failure, fault.WasNeverSent).ShouldBe((PeerFailure.Unreachable, false));
         fault.Message.ShouldContain("this node has closed the connection");
         await _handler.Cancelled;
-        (await FailAsync(_client.AskAsync(PeerRequests.Get("k"u8), Long, Token)))
+        (await FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token)))
             .Failure.ShouldBe(PeerFailure.Unreachable);
     }
 
@@ -131,13 +131,13 @@ public sealed class BulkClientTests : IAsyncLifetime
     public async Task Fetch_ParkedReply_ComesOnce()
     {
         var waiting = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[200_000])]);
-        ulong ticket = _host.Parked.Park(waiting, lane: this);
+        ulong ticket = _host.Parked.Add(waiting, connectionKey: this);
 
         PeerReply reply = await _client.FetchAsync(ticket, Long, Token);
 
         (await reply.ReadToEndAsync(Token)).Results.Single().Value.Length.ShouldBe(200_000);
-        _budgets.RepliesTaken.Statistics.Bytes.ShouldBe(0, "it was read");
-        (await FailAsync(_client.FetchAsync(ticket, Long, Token))).Failure.ShouldBe(PeerFailure.Broken);
+        _budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0, "it was read");
+        (await FailAsync(_client.FetchAsync(ticket, Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
     }
 
     /// <summary>
@@ -147,15 +147,15 @@ public sealed class BulkClientTests : IAsyncLifetime
     [Fact]
     public async Task Ask_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd()
     {
-        BudgetShare all = _owners.RequestsTaken.TryEnter(MaxLength)!;
+        BudgetReservation all = _owners.RequestsReceived.TryReserve(MaxLength)!;
         PeerRequest request = PeerRequests.Delete("k"u8) with
         {
             Operation = PeerOperation.Set,
             Items = [new PeerItem("a", new byte[3 << 20]), new PeerItem("b", new byte[1])],
         };
         Task<PeerReply>[] asking = [.. Enumerable.Range(0, 24).Select(
-            _ => _client.AskAsync(request, Long, Token).AsTask())];
-        while (_owners.RequestsTaken.Statistics.Waiting < 3) await Task.Yield();
+            _ => _client.CallAsync(request, Long, Token).AsTask())];
+        while (_owners.RequestsReceived.Statistics.Waiting < 3) await Task.Yield();
 
         all.Dispose();
 

@@ -49,7 +49,7 @@ public sealed class BulkServiceTests : IAsyncLifetime
     {
         byte[] reply = await _client.AskAsync(Request.Chunk(size), Token);
 
-        ReplyCodec.Read(reply, out PeerReply? read).ShouldBe(WireFault.None);
+        ReplyCodec.Read(reply, out PeerReply? read).ShouldBe(ProtocolError.None);
         read!.Results.Single().Value.ToArray().ShouldBe("key"u8.ToArray());
         _handler.Requests.Single().Items.Single().Value.Length.ShouldBe(1_000);
     }
@@ -76,7 +76,7 @@ public sealed class BulkServiceTests : IAsyncLifetime
         fault.StatusCode.ShouldBe(status, what);
         fault.Status.Detail.ShouldNotBeEmpty();
         _handler.Requests.ShouldBeEmpty();
-        _budgets.RequestsTaken.Statistics.MostBytes.ShouldBe(0);
+        _budgets.RequestsReceived.Statistics.PeakBytes.ShouldBe(0);
         _host.Complaints.ShouldBeEmpty();
     }
 
@@ -127,9 +127,9 @@ public sealed class BulkServiceTests : IAsyncLifetime
     public async Task Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline()
     {
         Task<StatusCode> stalling = _client.StallAsync(null, Token);
-        while (_time.UntilNext != CallLimits.StepTime) await Task.Yield();   // until it waits for the first byte
+        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();   // until it waits for the first byte
 
-        _time.Advance(CallLimits.StepTime);
+        _time.Advance(BulkCallTimeouts.ProgressTimeout);
 
         (await stalling).ShouldBe(StatusCode.DeadlineExceeded);
     }

@@ -11,15 +11,15 @@ public sealed class OutgoingMessageTests
     {
         const int Length = 8 << 20;
         var time = new ManualTimeProvider();
-        var value = new ValueInMemory(new byte[Length]);
+        var value = new MemoryValueStream(new byte[Length]);
         using var message = new OutgoingMessage(2 * Length);
         message.GetSpan(1)[0] = 1;
         message.Advance(1);
 
-        VirtualRun.Run(time, TimeSpan.FromSeconds(1), async () =>
+        VirtualTimeContext.Run(time, TimeSpan.FromSeconds(1), async () =>
         {
             using var caller = new CancellationTokenSource();
-            using var limits = new CallLimits(time, TimeSpan.FromMinutes(1), caller.Token);
+            using var limits = new BulkCallTimeouts(time, TimeSpan.FromMinutes(1), caller.Token);
             SynchronizationContext.Current!.Post(_ => caller.Cancel(), null);   // as soon as the thread is free
 
             Task sending = message.SendAsync(new Void(), value, limits);

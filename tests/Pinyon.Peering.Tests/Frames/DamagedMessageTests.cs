@@ -23,13 +23,13 @@ public sealed class DamagedMessageTests
 
             for (int i = 0; i < request.Length; i++)
             {
-                RequestCodec.Read(request[..i], out PeerRequest? read).ShouldNotBe(WireFault.None, $"{operation}, {i}");
+                RequestCodec.Read(request[..i], out PeerRequest? read).ShouldNotBe(ProtocolError.None, $"{operation}, {i}");
                 read.ShouldBeNull();
             }
 
             for (int i = 0; i < reply.Length; i++)
             {
-                ReplyCodec.Read(reply[..i], out PeerReply? read).ShouldNotBe(WireFault.None, $"seed {Seed}, {i}");
+                ReplyCodec.Read(reply[..i], out PeerReply? read).ShouldNotBe(ProtocolError.None, $"seed {Seed}, {i}");
                 read.ShouldBeNull();
             }
         }
@@ -42,8 +42,8 @@ public sealed class DamagedMessageTests
         byte[] request = Messages.BytesOf(Messages.AnyRequest(random, PeerOperation.Set));
         byte[] reply = Messages.BytesOf(Messages.AnyReply(random));
 
-        RequestCodec.Read((byte[])[.. request, 0], out _).ShouldBe(WireFault.Malformed);
-        ReplyCodec.Read((byte[])[.. reply, 0], out _).ShouldBe(WireFault.Malformed);
+        RequestCodec.Read((byte[])[.. request, 0], out _).ShouldBe(ProtocolError.Malformed);
+        ReplyCodec.Read((byte[])[.. reply, 0], out _).ShouldBe(ProtocolError.Malformed);
     }
 
     [Fact]
@@ -67,10 +67,10 @@ public sealed class DamagedMessageTests
     }
 
     [Theory]
-    [InlineData(100_000, WireFault.Malformed)]
-    [InlineData(100_001, WireFault.TooManyItems)]
-    [InlineData(-1, WireFault.TooManyItems)]
-    internal void Read_CountThatTheBytesCannotHold_TakesNoMemory(int announced, WireFault expected)
+    [InlineData(100_000, ProtocolError.Malformed)]
+    [InlineData(100_001, ProtocolError.TooManyItems)]
+    [InlineData(-1, ProtocolError.TooManyItems)]
+    internal void Read_CountThatTheBytesCannotHold_TakesNoMemory(int announced, ProtocolError expected)
     {
         byte[] request = [1, 0, 0, 13, 0, 0, 0, 1, 0, 103, 0, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];
         byte[] reply = [0, 0, 6, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];

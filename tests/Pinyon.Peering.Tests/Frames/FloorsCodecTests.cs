@@ -6,7 +6,7 @@ namespace Pinyon.Peering.Tests.Frames;
 
 public sealed class FloorsCodecTests
 {
-    private static readonly PeerFloors Floors = new("pine", 0x11, 0x22, [new(0x33, 0x44), new(0x55, 0x66)]);
+    private static readonly GroupWatermarks Floors = new("pine", 0x11, 0x22, [new(0x33, 0x44), new(0x55, 0x66)]);
 
     [Fact]
     public void Write_TwoTags_IsTheseBytes() => Convert.ToHexString(BytesOf(Floors)).ShouldBe(string.Concat(
@@ -17,13 +17,13 @@ public sealed class FloorsCodecTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(PeerFloors.MaxTags)]
+    [InlineData(GroupWatermarks.MaxTags)]
     public void Read_WhatWasWritten_IsTheSame(int count)
     {
         KeyValuePair<ulong, ulong>[] tags =
             [.. Enumerable.Range(0, count).Select(i => KeyValuePair.Create((ulong)i, (ulong)(i + 1)))];
 
-        FloorsCodec.Read(BytesOf(Floors with { Tags = tags }), out PeerFloors? read).ShouldBe(WireFault.None);
+        WatermarksCodec.Read(BytesOf(Floors with { Tags = tags }), out GroupWatermarks? read).ShouldBe(ProtocolError.None);
 
         (read!.Group, read.All, read.OtherTags).ShouldBe(("pine", 0x11UL, 0x22UL));
         read.Tags.ShouldBe(tags);
@@ -35,27 +35,27 @@ public sealed class FloorsCodecTests
         byte[] bytes = BytesOf(Floors);
         for (int i = 0; i < bytes.Length; i++)
         {
-            FloorsCodec.Read(bytes.AsMemory(0, i), out _).ShouldBe(WireFault.Malformed, $"{i} bytes");
+            WatermarksCodec.Read(bytes.AsMemory(0, i), out _).ShouldBe(ProtocolError.Malformed, $"{i} bytes");
         }
 
-        FloorsCodec.Read((byte[])[.. bytes, 0], out _).ShouldBe(WireFault.Malformed);
+        WatermarksCodec.Read((byte[])[.. bytes, 0], out _).ShouldBe(ProtocolError.Malformed);
     }
 
     [Theory]
-    [InlineData(PeerFloors.MaxTags, WireFault.Malformed)]
-    [InlineData(PeerFloors.MaxTags + 1, WireFault.TooManyItems)]
+    [InlineData(GroupWatermarks.MaxTags, ProtocolError.Malformed)]
+    [InlineData(GroupWatermarks.MaxTags + 1, ProtocolError.TooManyItems)]
     public void Read_MoreTagsAnnouncedThanThere_TakesNoMemoryForThem(int count, object fault)
     {
         byte[] bytes = BytesOf(Floors);
         BitConverter.TryWriteBytes(bytes.AsSpan(28), count).ShouldBeTrue();
 
-        FloorsCodec.Read(bytes, out _).ShouldBe((WireFault)fault);
+        WatermarksCodec.Read(bytes, out _).ShouldBe((ProtocolError)fault);
     }
 
-    private static byte[] BytesOf(PeerFloors floors)
+    private static byte[] BytesOf(GroupWatermarks floors)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        FloorsCodec.Write(floors, bytes);
+        WatermarksCodec.Write(floors, bytes);
         return bytes.WrittenSpan.ToArray();
     }
 }

@@ -31,16 +31,16 @@ internal static class Messages
         var header = new PeerHeader(
             AnyNumber(random), AnyNumber(random), IsYes(random), AnyNumber(random), random.NextInt64(1L << 32))
         {
-            Holder = AnyText(random, 0, 255),
-            AsksLease = IsYes(random),
-            Trace = IsYes(random) ? null : AnyText(random, 1, 100),
+            LeaseHolder = AnyText(random, 0, 255),
+            RequestsLease = IsYes(random),
+            TraceParent = IsYes(random) ? null : AnyText(random, 1, 100),
         };
         int count = operation switch
         {
-            PeerOperation.Renew => 0,
-            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.Take
-                or >= PeerOperation.Give => 1,
-            PeerOperation.Revoke => random.Next(10),
+            PeerOperation.RenewReadLease => 0,
+            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
+                or >= PeerOperation.MigrateSlots => 1,
+            PeerOperation.Invalidate => random.Next(10),
             _ => random.Next(1, 10),
         };
         PeerItem[] items = [.. Enumerable.Range(0, count).Select(_ => AnyItem(random, operation))];
@@ -64,7 +64,7 @@ internal static class Messages
             PeerScan? scan = item.Scan;
             text.Append($"\n{HexOf(item.Key.Bytes)} = {HexOf(item.Value)} tags {string.Join(',', tags)} ");
             text.Append(item with { Key = default, Value = default, Tags = default, Scan = null });
-            text.Append($" {item.State} {item.Update} {scan?.Position} {scan?.Count} {scan?.CountsOnly} ");
+            text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
             text.Append(HexOf(scan?.Pattern ?? default));
         }
 
@@ -74,12 +74,12 @@ internal static class Messages
     /// <inheritdoc cref="TextOf(PeerRequest)"/>
     public static string TextOf(PeerReply reply)
     {
-        var text = new StringBuilder().Append((reply.Ring, reply.Clock, reply.Lease, reply.LeaseTime));
+        var text = new StringBuilder().Append((reply.RingChecksum, reply.Clock, reply.LeaseId, reply.LeaseMilliseconds));
         foreach (PeerResult result in reply.Results)
         {
-            PeerPage? page = result.Page;
-            text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Page = null }} {result.Facts} ");
-            text.Append($"{page?.Next} {page?.Count} {string.Join(',', page?.Keys.Select(HexOf) ?? [])}");
+            PeerScanPage? page = result.Page;
+            text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Page = null }} {result.Metadata} ");
+            text.Append($"{page?.NextCursor} {page?.Count} {string.Join(',', page?.Keys.Select(HexOf) ?? [])}");
         }
 
         return text.ToString();
@@ -119,13 +119,13 @@ internal static class Messages
     private static PeerScan AnyScan(Random random) => new(
         AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512), IsYes(random));
 
-    private static PeerState AnyState(Random random) => new(AnyNumber(random) | 1)
+    private static PeerEntryState AnyState(Random random) => new(AnyNumber(random) | 1)
     {
         IsRemoved = IsYes(random),
-        IsAbsent = IsYes(random),
+        IsNegative = IsYes(random),
         IsProvisional = IsYes(random),
         RefreshIn = AnyTime(random),
-        Grace = AnyTime(random),
+        StaleIfError = AnyTime(random),
     };
 
     private static PeerResult AnyResult(Random random)
@@ -141,17 +141,17 @@ internal static class Messages
             status is PeerStatus.Moved ? owner : null)
         {
             IsHot = IsYes(random),
-            CopyFor = AnyTime(random),
+            NearCacheMilliseconds = AnyTime(random),
         };
         return random.Next(4) switch
         {
-            0 => result with { Facts = new PeerFacts(AnyTime(random), AnyNumber(random), AnyTime(random)) },
+            0 => result with { Metadata = new PeerEntryMetadata(AnyTime(random), AnyNumber(random), AnyTime(random)) },
             1 => result with { Page = AnyPage(random) },
             _ => result,
         };
     }
 
-    private static PeerPage AnyPage(Random random) =>
+    private static PeerScanPage AnyPage(Random random) =>
         new(AnyNumber(random), random.Next(), [.. AnyPieces(random, random.Next(9))]);
 
     private static bool IsYes(Random random) => random.Next(2) == 0;

@@ -13,18 +13,18 @@ public sealed class RecentNamesTests
     {
         byte[] bytes = Encoding.UTF8.GetBytes(name);
 
-        string? first = RecentNames.Find(bytes);
+        string? first = NameCache.GetOrDecode(bytes);
 
         first.ShouldBe(name);
-        RecentNames.Find([.. bytes]).ShouldBeSameAs(first);
+        NameCache.GetOrDecode([.. bytes]).ShouldBeSameAs(first);
     }
 
     [Fact]
     public void Find_WhatIsNotUtf8_IsNothing()
     {
-        RecentNames.Find([0x62, 0xFF, 0xFE]).ShouldBeNull();
-        RecentNames.Find([.. new byte[300], 0xFF]).ShouldBeNull();
-        RecentNames.Find([]).ShouldBe("");
+        NameCache.GetOrDecode([0x62, 0xFF, 0xFE]).ShouldBeNull();
+        NameCache.GetOrDecode([.. new byte[300], 0xFF]).ShouldBeNull();
+        NameCache.GetOrDecode([]).ShouldBe("");
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class RecentNamesTests
         for (int i = 0; i < 20_000; i++)
         {
             string name = $"node-{(i * (thread + 1)) % 1000}";
-            if (RecentNames.Find(Encoding.UTF8.GetBytes(name)) != name) throw new InvalidOperationException(name);
+            if (NameCache.GetOrDecode(Encoding.UTF8.GetBytes(name)) != name) throw new InvalidOperationException(name);
         }
     });
 }

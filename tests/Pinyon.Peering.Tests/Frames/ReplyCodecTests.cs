@@ -17,7 +17,7 @@ public sealed class ReplyCodecTests
         {
             PeerReply reply = Messages.AnyReply(random);
 
-            ReplyCodec.Read(Messages.BytesOf(reply), out PeerReply? read).ShouldBe(WireFault.None, $"seed {Seed}, {i}");
+            ReplyCodec.Read(Messages.BytesOf(reply), out PeerReply? read).ShouldBe(ProtocolError.None, $"seed {Seed}, {i}");
 
             Messages.TextOf(read!).ShouldBe(Messages.TextOf(reply), $"seed {Seed}, round {i}");
         }
@@ -58,9 +58,9 @@ public sealed class ReplyCodecTests
     {
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Stored)], 3, 4));
 
-        ReplyCodec.Read(Damage.WithHeader(bytes, length), out PeerReply? read).ShouldBe(WireFault.None);
+        ReplyCodec.Read(Damage.WithHeader(bytes, length), out PeerReply? read).ShouldBe(ProtocolError.None);
 
-        (read!.Ring, read.Clock, read.Lease, read.LeaseTime).ShouldBe((ring, clock, lease, leaseTime));
+        (read!.RingChecksum, read.Clock, read.LeaseId, read.LeaseMilliseconds).ShouldBe((ring, clock, lease, leaseTime));
         read.Results.Single().Status.ShouldBe(PeerStatus.Stored);
     }
 
@@ -69,32 +69,32 @@ public sealed class ReplyCodecTests
     {
         var found = new PeerResult(PeerStatus.Found);
 
-        Judge(found).ShouldBe(WireFault.None);
-        Judge(found with { Status = (PeerStatus)99 }).ShouldBe(WireFault.UnknownStatus);
-        Judge(found with { TimeToLive = -1 }).ShouldBe(WireFault.BadTime);
-        Judge(found with { CopyFor = -1 }).ShouldBe(WireFault.BadTime);
-        Judge(found with { Facts = new PeerFacts(-1) }).ShouldBe(WireFault.BadTime);
-        Judge(found with { Facts = new PeerFacts(1, TimeToIdle: -1) }).ShouldBe(WireFault.BadTime);
-        Judge(found with { Status = PeerStatus.Moved }).ShouldBe(WireFault.BadOwner);
-        Judge(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(WireFault.BadOwner);
+        Judge(found).ShouldBe(ProtocolError.None);
+        Judge(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
+        Judge(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
+        Judge(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
-        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(WireFault.Unsupported);
+        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(ProtocolError.Unsupported);
     }
 
     [Theory]
-    [InlineData("node2", "127.0.0.1:7947", 1, WireFault.None)]
-    [InlineData("node2", "[::1]:7947", 100, WireFault.None)]
-    [InlineData("", "127.0.0.1:7947", 1, WireFault.BadOwner)]
-    [InlineData(" ", "127.0.0.1:7947", 1, WireFault.BadOwner)]
-    [InlineData("node\uFFFD", "127.0.0.1:7947", 1, WireFault.BadOwner)]
-    [InlineData("node2", "127.0.0.1", 1, WireFault.BadOwner)]
-    [InlineData("node2", "127.0.0.1:0", 1, WireFault.BadOwner)]
-    [InlineData("node2", "127.0.0.1:7947", 0, WireFault.BadOwner)]
-    [InlineData("node2", "127.0.0.1:7947", 101, WireFault.BadOwner)]
-    internal void Read_MovedToAnOwner_MustBeAMember(string name, string address, byte weight, WireFault expected)
+    [InlineData("node2", "127.0.0.1:7947", 1, ProtocolError.None)]
+    [InlineData("node2", "[::1]:7947", 100, ProtocolError.None)]
+    [InlineData("", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData(" ", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData("node\uFFFD", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:0", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:7947", 0, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:7947", 101, ProtocolError.BadOwner)]
+    internal void Read_MovedToAnOwner_MustBeAMember(string name, string address, byte weight, ProtocolError expected)
     {
         Judge(Moved(name, address, weight)).ShouldBe(expected);
-        Judge(Moved(new string('n', 256), address, 1)).ShouldBe(WireFault.BadOwner);
+        Judge(Moved(new string('n', 256), address, 1)).ShouldBe(ProtocolError.BadOwner);
     }
 
     [Fact]
@@ -102,16 +102,16 @@ public sealed class ReplyCodecTests
     {
         ReadOnlyMemory<byte> key = new byte[] { 97 };
 
-        JudgePage(int.MaxValue).ShouldBe(WireFault.None);
-        JudgePage(1L + int.MaxValue).ShouldBe(WireFault.TooManyItems);
-        JudgePage(-1).ShouldBe(WireFault.TooManyItems);
-        JudgePage(2, new byte[9], default).ShouldBe(WireFault.EmptyKey);
-        JudgePage(1, [.. Enumerable.Repeat(key, 100_000)]).ShouldBe(WireFault.None);
-        JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(WireFault.TooManyItems);
+        JudgePage(int.MaxValue).ShouldBe(ProtocolError.None);
+        JudgePage(1L + int.MaxValue).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(-1).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(2, new byte[9], default).ShouldBe(ProtocolError.EmptyKey);
+        JudgePage(1, [.. Enumerable.Repeat(key, 100_000)]).ShouldBe(ProtocolError.None);
+        JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.TooManyItems);
 
-        static WireFault JudgePage(long count, params ReadOnlyMemory<byte>[] keys) =>
+        static ProtocolError JudgePage(long count, params ReadOnlyMemory<byte>[] keys) =>
             Judge(Messages.BytesOf(new PeerReply(
-                1, 2, [new PeerResult(PeerStatus.Found) { Page = new PeerPage(0, count, keys) }])));
+                1, 2, [new PeerResult(PeerStatus.Found) { Page = new PeerScanPage(0, count, keys) }])));
     }
 
     [Fact]
@@ -119,16 +119,16 @@ public sealed class ReplyCodecTests
     {
         PeerResult[] results = [.. Enumerable.Repeat(new PeerResult(PeerStatus.Found), 100_001)];
 
-        Judge(Messages.BytesOf(new PeerReply(1, 2, results[1..]))).ShouldBe(WireFault.None);
-        Judge(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(WireFault.TooManyItems);
+        Judge(Messages.BytesOf(new PeerReply(1, 2, results[1..]))).ShouldBe(ProtocolError.None);
+        Judge(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(ProtocolError.TooManyItems);
     }
 
-    private static WireFault Judge(PeerResult result) => Judge(Messages.BytesOf(new PeerReply(1, 2, [result])));
+    private static ProtocolError Judge(PeerResult result) => Judge(Messages.BytesOf(new PeerReply(1, 2, [result])));
 
-    private static WireFault Judge(byte[] bytes)
+    private static ProtocolError Judge(byte[] bytes)
     {
-        WireFault fault = ReplyCodec.Read(bytes, out PeerReply? read);
-        (read is null).ShouldBe(fault is not WireFault.None);
+        ProtocolError fault = ReplyCodec.Read(bytes, out PeerReply? read);
+        (read is null).ShouldBe(fault is not ProtocolError.None);
         return fault;
     }
 

@@ -10,7 +10,7 @@ public sealed class RequestCodecTests
 {
     private const int Seed = 20261218;
 
-    private static readonly PeerHeader Header = new(Ring: 1, Clock: 2, Final: false, NotAfter: 3);
+    private static readonly PeerHeader Header = new(RingChecksum: 1, Clock: 2, IsFinal: false, NotAfter: 3);
 
     [Fact]
     public void WriteAndRead_AnyRequest_IsTheSameRequest()
@@ -22,9 +22,9 @@ public sealed class RequestCodecTests
             {
                 PeerRequest request = Messages.AnyRequest(random, operation);
 
-                WireFault fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
+                ProtocolError fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
 
-                fault.ShouldBe(WireFault.None, $"seed {Seed}, round {i}, {operation}");
+                fault.ShouldBe(ProtocolError.None, $"seed {Seed}, round {i}, {operation}");
                 Messages.TextOf(read!).ShouldBe(Messages.TextOf(request), $"seed {Seed}, round {i}");
             }
         }
@@ -33,9 +33,9 @@ public sealed class RequestCodecTests
     [Fact]
     public void Write_AGet_IsTheseBytes()
     {
-        var header = new PeerHeader(0x0807060504030201, 0x11, Final: true, NotAfter: 0x22, Wait: 0x33)
+        var header = new PeerHeader(0x0807060504030201, 0x11, IsFinal: true, NotAfter: 0x22, WaitMilliseconds: 0x33)
         {
-            Holder = "n1",
+            LeaseHolder = "n1",
         };
         var request = new PeerRequest(PeerOperation.Get, "grp", header, [new PeerItem("key")]);
         string expected = string.Concat(
@@ -79,27 +79,27 @@ public sealed class RequestCodecTests
     [Fact]
     public void Read_ShorterHeader_HasZerosAtItsEnd()
     {
-        PeerHeader header = new(ulong.MaxValue, ulong.MaxValue, Final: true, ulong.MaxValue, Wait: uint.MaxValue);
+        PeerHeader header = new(ulong.MaxValue, ulong.MaxValue, IsFinal: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
         byte[] bytes = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [new PeerItem("k")]));
         (int Length, PeerHeader Expected)[] cases =
         [
             (30, header),
-            (26, header with { Wait = 0 }),
-            (18, header with { Wait = 0, NotAfter = 0 }),
-            (10, header with { Wait = 0, NotAfter = 0, Clock = 0 }),
-            (2, new PeerHeader(0, 0, Final: true, 0)),
-            (1, new PeerHeader(0, 0, Final: false, 0)),
+            (26, header with { WaitMilliseconds = 0 }),
+            (18, header with { WaitMilliseconds = 0, NotAfter = 0 }),
+            (10, header with { WaitMilliseconds = 0, NotAfter = 0, Clock = 0 }),
+            (2, new PeerHeader(0, 0, IsFinal: true, 0)),
+            (1, new PeerHeader(0, 0, IsFinal: false, 0)),
         ];
 
         foreach ((int length, PeerHeader expected) in cases)
         {
-            RequestCodec.Read(Damage.WithHeader(bytes, length), out PeerRequest? read).ShouldBe(WireFault.None);
+            RequestCodec.Read(Damage.WithHeader(bytes, length), out PeerRequest? read).ShouldBe(ProtocolError.None);
 
-            read!.Header.ShouldBe(expected with { Holder = "" });
+            read!.Header.ShouldBe(expected with { LeaseHolder = "" });
             read.Operation.ShouldBe(PeerOperation.Set);
         }
 
-        RequestCodec.Read(Damage.WithHeader(bytes, 0), out _).ShouldBe(WireFault.NoHeader);
+        RequestCodec.Read(Damage.WithHeader(bytes, 0), out _).ShouldBe(ProtocolError.NoHeader);
     }
 
     [Theory]
@@ -110,7 +110,7 @@ public sealed class RequestCodecTests
         PeerRequest request = Messages.AnyRequest(new Random(Seed), PeerOperation.Set);
 
         RequestCodec.Read(Damage.WithHeader(Messages.BytesOf(request), length), out PeerRequest? read)
-            .ShouldBe(WireFault.None);
+            .ShouldBe(ProtocolError.None);
 
         Messages.TextOf(read!).ShouldBe(Messages.TextOf(request));
     }
@@ -126,7 +126,7 @@ public sealed class RequestCodecTests
             (2, (byte)Messages.Operations.Length), (2, 255), (3, 4), (3, 128), (fields + 1, 8), (fields + 1, 128),
         })
         {
-            RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read).ShouldBe(WireFault.Unsupported);
+            RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read).ShouldBe(ProtocolError.Unsupported);
             read.ShouldBeNull();
         }
     }
@@ -136,13 +136,13 @@ public sealed class RequestCodecTests
     {
         PeerRequest request = Of(PeerOperation.Get, new PeerItem("k"));
 
-        Judge(request with { Group = "" }).ShouldBe(WireFault.BadGroup);
-        Judge(request with { Group = new string('键', 255) }).ShouldBe(WireFault.None);
-        Judge(request with { Group = new string('g', 256) }).ShouldBe(WireFault.BadGroup);
-        Judge(request with { Header = Header with { Holder = new string('ß', 255) } }).ShouldBe(WireFault.None);
-        Judge(request with { Header = Header with { Holder = new string('h', 256) } }).ShouldBe(WireFault.BadHolder);
+        Judge(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
+        Judge(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
+        Judge(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
+        Judge(request with { Header = Header with { LeaseHolder = new string('ß', 255) } }).ShouldBe(ProtocolError.None);
+        Judge(request with { Header = Header with { LeaseHolder = new string('h', 256) } }).ShouldBe(ProtocolError.BadLeaseHolder);
         byte[] bytes = Messages.BytesOf(request);
-        RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _).ShouldBe(WireFault.Malformed, "the group is not UTF-8");
+        RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _).ShouldBe(ProtocolError.Malformed, "the group is not UTF-8");
     }
 
     [Fact]
@@ -153,33 +153,33 @@ public sealed class RequestCodecTests
 
         foreach (PeerOperation operation in Messages.Operations)
         {
-            bool takesNone = operation is PeerOperation.Revoke or PeerOperation.Renew;
-            Judge(Of(operation)).ShouldBe(takesNone ? WireFault.None : WireFault.NoItems, $"{operation}");
+            bool takesNone = operation is PeerOperation.Invalidate or PeerOperation.RenewReadLease;
+            Judge(Of(operation)).ShouldBe(takesNone ? ProtocolError.None : ProtocolError.NoItems, $"{operation}");
         }
 
-        Judge(Of(PeerOperation.Get, two)).ShouldBe(WireFault.None);
-        Judge(Of(PeerOperation.Renew, two[0])).ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Clear, default, default)).ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Scan, default, default)).ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Take, two)).ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Give, two)).ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Publish, two)).ShouldBe(WireFault.TooManyItems);
+        Judge(Of(PeerOperation.Get, two)).ShouldBe(ProtocolError.None);
+        Judge(Of(PeerOperation.RenewReadLease, two[0])).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Clear, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Publish, two)).ShouldBe(ProtocolError.TooManyItems);
         Judge(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
-            .ShouldBe(WireFault.TooManyItems);
-        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(WireFault.None);
-        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(WireFault.TooManyItems);
+            .ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
+        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(ProtocolError.TooManyItems);
     }
 
     [Theory]
-    [InlineData("Clear", 0, WireFault.None)]
-    [InlineData("Clear", 1, WireFault.LongKey)]
-    [InlineData("RemoveTag", 0, WireFault.EmptyKey)]
-    [InlineData("RemoveTag", 255, WireFault.None)]
-    [InlineData("RemoveTag", 256, WireFault.BadTag)]
-    [InlineData("Explain", 0, WireFault.EmptyKey)]
-    [InlineData(nameof(PeerOperation.Take), 0, WireFault.None)]
-    [InlineData("Explain", 65_535, WireFault.None)]
-    internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, WireFault expected) =>
+    [InlineData("Clear", 0, ProtocolError.None)]
+    [InlineData("Clear", 1, ProtocolError.KeyTooLong)]
+    [InlineData("RemoveTag", 0, ProtocolError.EmptyKey)]
+    [InlineData("RemoveTag", 255, ProtocolError.None)]
+    [InlineData("RemoveTag", 256, ProtocolError.BadTag)]
+    [InlineData("Explain", 0, ProtocolError.EmptyKey)]
+    [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
+    [InlineData("Explain", 65_535, ProtocolError.None)]
+    internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
         Judge(Of(
             Enum.Parse<PeerOperation>(operation),
             new PeerItem(length == 0 ? default : new CacheKey(new byte[length])))).ShouldBe(expected);
@@ -190,56 +190,56 @@ public sealed class RequestCodecTests
         var item = new PeerItem("k");
         var tag = new ReadOnlyMemory<byte>(new byte[255]);
 
-        JudgeSet(item with { TimeToLive = -1 }).ShouldBe(WireFault.BadTime);
-        JudgeSet(item with { TimeToIdle = long.MinValue }).ShouldBe(WireFault.BadTime);
-        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 16)] }).ShouldBe(WireFault.None);
-        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 17)] }).ShouldBe(WireFault.TooManyTags);
-        JudgeSet(item with { Tags = [tag, default] }).ShouldBe(WireFault.BadTag);
-        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(WireFault.BadUpdate);
-        JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(WireFault.BadScan);
+        JudgeSet(item with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
+        JudgeSet(item with { TimeToIdle = long.MinValue }).ShouldBe(ProtocolError.BadDuration);
+        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 16)] }).ShouldBe(ProtocolError.None);
+        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 17)] }).ShouldBe(ProtocolError.TooManyTags);
+        JudgeSet(item with { Tags = [tag, default] }).ShouldBe(ProtocolError.BadTag);
+        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.BadUpdate);
+        JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.BadScan);
 
         byte[] conditional = Messages.BytesOf(Of(PeerOperation.Set, item with { When = Condition.IfVersion }));
-        RequestCodec.Read(conditional, out _).ShouldBe(WireFault.None);
+        RequestCodec.Read(conditional, out _).ShouldBe(ProtocolError.None);
         RequestCodec.Read(Damage.Put(conditional, conditional.Length - 1, 4), out _)
-            .ShouldBe(WireFault.UnknownCondition);
+            .ShouldBe(ProtocolError.UnknownCondition);
 
-        static WireFault JudgeSet(PeerItem item) => Judge(Of(PeerOperation.Set, item));
+        static ProtocolError JudgeSet(PeerItem item) => Judge(Of(PeerOperation.Set, item));
     }
 
     [Fact]
     public void Read_StateThatCannotBe_NamesItsFault()
     {
-        JudgeState(new PeerState(1)).ShouldBe(WireFault.None);
-        JudgeState(null).ShouldBe(WireFault.NoState);
-        JudgeState(new PeerState(0)).ShouldBe(WireFault.NoState);
-        JudgeState(new PeerState(1) { RefreshIn = -1 }).ShouldBe(WireFault.BadTime);
-        JudgeState(new PeerState(1) { Grace = -1 }).ShouldBe(WireFault.BadTime);
+        JudgeState(new PeerEntryState(1)).ShouldBe(ProtocolError.None);
+        JudgeState(null).ShouldBe(ProtocolError.NoState);
+        JudgeState(new PeerEntryState(0)).ShouldBe(ProtocolError.NoState);
+        JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDuration);
+        JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDuration);
 
-        static WireFault JudgeState(PeerState? state) =>
+        static ProtocolError JudgeState(PeerEntryState? state) =>
             Judge(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
     }
 
     [Fact]
     public void Read_UpdateThatCannotBe_NamesItsFault()
     {
-        JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(WireFault.None);
-        JudgeUpdate(null).ShouldBe(WireFault.BadUpdate);
-        JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(WireFault.BadUpdate);
-        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(WireFault.BadUpdate);
+        JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
+        JudgeUpdate(null).ShouldBe(ProtocolError.BadUpdate);
+        JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(ProtocolError.BadUpdate);
+        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadUpdate);
 
-        static WireFault JudgeUpdate(PeerUpdate? update) =>
+        static ProtocolError JudgeUpdate(PeerUpdate? update) =>
             Judge(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));
     }
 
     [Fact]
     public void Read_ScanThatCannotBe_NamesItsFault()
     {
-        JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(WireFault.None);
-        JudgeScan(null).ShouldBe(WireFault.BadScan);
-        JudgeScan(new PeerScan(0, 0)).ShouldBe(WireFault.BadScan);
-        JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(WireFault.BadScan);
+        JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(ProtocolError.None);
+        JudgeScan(null).ShouldBe(ProtocolError.BadScan);
+        JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadScan);
+        JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadScan);
 
-        static WireFault JudgeScan(PeerScan? scan) => Judge(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
+        static ProtocolError JudgeScan(PeerScan? scan) => Judge(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
     }
 
     [Fact]
@@ -251,7 +251,7 @@ public sealed class RequestCodecTests
     {
         byte[] bytes = Messages.BytesOf(Of(
             PeerOperation.Set, new PeerItem("key", "value"u8.ToArray()) { Tags = ["tag"u8.ToArray()] }));
-        RequestCodec.Read(bytes, out PeerRequest? read).ShouldBe(WireFault.None);
+        RequestCodec.Read(bytes, out PeerRequest? read).ShouldBe(ProtocolError.None);
         PeerItem item = read!.Items[0];
 
         Array.Clear(bytes);
@@ -261,10 +261,10 @@ public sealed class RequestCodecTests
         item.Tags[0].ToArray().ShouldBe(new byte[3]);
     }
 
-    private static WireFault Judge(PeerRequest request)
+    private static ProtocolError Judge(PeerRequest request)
     {
-        WireFault fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
-        (read is null).ShouldBe(fault is not WireFault.None);
+        ProtocolError fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
+        (read is null).ShouldBe(fault is not ProtocolError.None);
         return fault;
     }
 

@@ -16,8 +16,8 @@ public sealed class StreamedMessageTests
             PeerOperation.Set, "g", new PeerHeader(1, 2, false, 3), [new PeerItem("k") { Stream = value }]);
         var reply = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]);
 
-        RequestCodec.Read(Messages.BytesOf(request), value, out PeerRequest? asked).ShouldBe(WireFault.None);
-        ReplyCodec.Read(Messages.BytesOf(reply), value, out PeerReply? answered).ShouldBe(WireFault.None);
+        RequestCodec.Read(Messages.BytesOf(request), value, out PeerRequest? asked).ShouldBe(ProtocolError.None);
+        ReplyCodec.Read(Messages.BytesOf(reply), value, out PeerReply? answered).ShouldBe(ProtocolError.None);
 
         asked!.Items[0].Stream.ShouldBeSameAs(value);
         answered!.Results[0].Stream.ShouldBeSameAs(value);
@@ -34,10 +34,10 @@ public sealed class StreamedMessageTests
         using var other = new Following(follows);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]));
 
-        ReplyCodec.Read(bytes, other, out PeerReply? read).ShouldBe(WireFault.Malformed);
+        ReplyCodec.Read(bytes, other, out PeerReply? read).ShouldBe(ProtocolError.Malformed);
 
         read.ShouldBeNull();
-        ReplyCodec.Read(bytes, out _).ShouldBe(WireFault.Malformed, "nothing follows");
+        ReplyCodec.Read(bytes, out _).ShouldBe(ProtocolError.Malformed, "nothing follows");
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class StreamedMessageTests
         using var value = new Following(Long);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound)]));
 
-        ReplyCodec.Read(bytes, value, out _).ShouldBe(WireFault.Malformed);
+        ReplyCodec.Read(bytes, value, out _).ShouldBe(ProtocolError.Malformed);
     }
 
     /// <summary>The core reads a stream from the first place only; elsewhere the value would be lost.</summary>
@@ -61,8 +61,8 @@ public sealed class StreamedMessageTests
         byte[] request = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [item, new PeerItem("l")]));
         byte[] reply = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound), result]));
 
-        RequestCodec.Read(request, value, out _).ShouldBe(WireFault.Malformed);
-        ReplyCodec.Read(reply, value, out _).ShouldBe(WireFault.Malformed);
+        RequestCodec.Read(request, value, out _).ShouldBe(ProtocolError.Malformed);
+        ReplyCodec.Read(reply, value, out _).ShouldBe(ProtocolError.Malformed);
     }
 
     private sealed class Following(int length) : ValueStream(length)

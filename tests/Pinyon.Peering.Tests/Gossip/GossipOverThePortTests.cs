@@ -39,7 +39,7 @@ public sealed class GossipOverThePortTests
         GossipClient stranger = ClientWithoutTimeLimit(identity);
 
         await Should.ThrowAsync<AuthenticationException>(
-            stranger.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), afresh: false, Token));
+            stranger.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), useNewConnection: false, Token));
 
         (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");
         one.Membership.Current.Members.Length.ShouldBe(1);
@@ -67,7 +67,7 @@ public sealed class GossipOverThePortTests
         using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
-        peer.Tell(Hello("pinyon", "by lane"));
+        peer.SendGossip(Hello("pinyon", "by lane"));
 
         await one.SeesAsync("by lane", "one");
     }
@@ -84,7 +84,7 @@ public sealed class GossipOverThePortTests
 
         foreach (byte[] message in new[] { Hello("theirs"), new byte[100], older, newer, lying, good[..^1] })
         {
-            await client.SendAsync(to, message, afresh: false, Token);
+            await client.SendAsync(to, message, useNewConnection: false, Token);
         }
 
         one.Membership.Statistics.Dropped.ShouldBe(6);
@@ -102,7 +102,7 @@ public sealed class GossipOverThePortTests
         for (int i = 1; i <= count; i++)
         {
             var to = new GossipPeer(new HostPort($"127.0.0.{i}", one.Address.Port), $"n{i}", (ulong)i);
-            await client.SendAsync(to, Hello("pinyon"), afresh: false, Token);
+            await client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token);
         }
 
         one.Connections.ShouldBeLessThan(count / 2);   // it hears a little later that they were closed
@@ -113,7 +113,7 @@ public sealed class GossipOverThePortTests
     {
         using var silent = new Socket(SocketType.Stream, ProtocolType.Tcp);
         silent.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        silent.Listen(2 * GossipClient.MaxSends);
+        silent.Listen(2 * GossipClient.MaxConcurrentSends);
         var address = new HostPort("127.0.0.1", ((IPEndPoint)silent.LocalEndPoint!).Port);
         var time = new ManualTimeProvider();
         var client = new GossipClient(new PeeringOptions { TimeProvider = time }, _ => null);
@@ -121,17 +121,17 @@ public sealed class GossipOverThePortTests
         List<Task> toStrangers = Send(new GossipPeer(address, "stranger", 1));
         List<Task> toSeeds = Send(new GossipPeer(address));
 
-        toStrangers.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxToStrangers);
-        toSeeds.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSends - GossipClient.MaxToStrangers);
+        toStrangers.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSendsToUnknownMembers);
+        toSeeds.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxConcurrentSends - GossipClient.MaxSendsToUnknownMembers);
         time.Advance(TimeSpan.FromSeconds(1));
         await Task.WhenAll([.. toStrangers, .. toSeeds]).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Send(new GossipPeer(address)).Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSends);
+        Send(new GossipPeer(address)).Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxConcurrentSends);
 
         List<Task> Send(GossipPeer to) =>
         [
-            .. Enumerable.Range(0, GossipClient.MaxSends + 1)
-                .Select(_ => client.SendAsync(to, Hello("pinyon"), afresh: false, Token)),
+            .. Enumerable.Range(0, GossipClient.MaxConcurrentSends + 1)
+                .Select(_ => client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token)),
         ];
     }
 
@@ -142,10 +142,10 @@ public sealed class GossipOverThePortTests
     /// <summary>A message that says that a member lives.</summary>
     private static byte[] Hello(string cluster, string name = "new")
     {
-        var member = new Member(name, "127.0.0.1:1") { Instance = 5 };
-        var message = new GossipMessage(GossipKind.Rumors)
+        var member = new Member(name, "127.0.0.1:1") { RunId = 5 };
+        var message = new GossipMessage(GossipMessageType.Rumors)
         {
-            From = GossipPeer.Of(member),
+            From = GossipPeer.FromMember(member),
             Rumors = [new Rumor(member, 1)],
         };
         return GossipCodec.Write(message, cluster);
@@ -181,7 +181,7 @@ public sealed class GossipOverThePortTests
 
         public LogRecorder Log { get; } = new();
 
-        public long Connections => _server.Statistics.Connections + _server.Statistics.Lanes;
+        public long Connections => _server.Statistics.BulkConnections + _server.Statistics.PeerConnections;
 
         public static async Task<GossipingNode> StartAsync(
             string name, IReadOnlyList<HostPort> seeds, string[] secrets, IPAddress? address = null)

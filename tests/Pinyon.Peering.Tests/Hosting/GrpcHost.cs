@@ -65,10 +65,10 @@ internal sealed class GrpcHost : IAsyncDisposable
     }
 
     /// <summary>The replies that wait at the port of a member.</summary>
-    public ParkedReplies Parked => ((PeerServer)_server).Parked;
+    public DeferredReplyStore Parked => ((PeerServer)_server).DeferredReplies;
 
     /// <summary>What others have of the port of a member.</summary>
-    public PortStatistics Port => ((PeerServer)_server).Statistics;
+    public PeerPortStatistics Port => ((PeerServer)_server).Statistics;
 
     /// <summary>Stops the port of a member, which waits for its calls.</summary>
     public Task StopAsync(CancellationToken cancellationToken) => ((PeerServer)_server).StopAsync(cancellationToken);

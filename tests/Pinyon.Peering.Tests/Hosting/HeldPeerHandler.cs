@@ -31,7 +31,7 @@ internal sealed class HeldPeerHandler : IPeerHandler
 
     public void Release() => _free.TrySetResult();
 
-    public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         Requests.Enqueue(request);
         Task free = _free.Task;

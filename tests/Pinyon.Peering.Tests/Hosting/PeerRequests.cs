@@ -5,7 +5,7 @@ namespace Pinyon.Peering.Tests.Hosting;
 
 internal static class PeerRequests
 {
-    public static PeerHeader Header { get; } = new(Ring: 1, Clock: 2, Final: false, NotAfter: 3);
+    public static PeerHeader Header { get; } = new(RingChecksum: 1, Clock: 2, IsFinal: false, NotAfter: 3);
 
     public static PeerRequest Get(ReadOnlySpan<byte> key) => Get(key.ToArray());
 
@@ -22,7 +22,7 @@ internal static class PeerRequests
         PeerOperation.Replicate,
         "group",
         Header,
-        [new PeerItem(KeyOf(key.ToArray())) { State = new PeerState(version) }]);
+        [new PeerItem(KeyOf(key.ToArray())) { State = new PeerEntryState(version) }]);
 
     // An empty key is what the codec must refuse.
     private static CacheKey KeyOf(byte[] key) => key.Length == 0 ? default : new CacheKey(key);

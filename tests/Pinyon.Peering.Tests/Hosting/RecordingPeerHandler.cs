@@ -9,11 +9,11 @@ internal sealed class RecordingPeerHandler : IPeerHandler
     public ConcurrentQueue<PeerRequest> Requests { get; } = [];
 
     public Func<PeerRequest, PeerReply> Answer { get; set; } = request => new PeerReply(
-        Ring: 10,
+        RingChecksum: 10,
         Clock: 20,
         [.. request.Items.Select(item => new PeerResult(PeerStatus.Found, item.Key.Bytes, Version: 30))]);
 
-    public ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+    public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         Requests.Enqueue(request);
         return ValueTask.FromResult(Answer(request));

@@ -17,7 +17,7 @@ internal sealed class WaitingLoads : IPeerHandler
     /// <summary>The bytes that each value has in addition to its key.</summary>
     public int Padding { get; set; }
 
-    public ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken) =>
+    public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
         request.Operation is PeerOperation.Load
             ? WaitAsync(cancellationToken)
             : new(Answer(request));

@@ -26,7 +26,7 @@ internal sealed class WaitingPeerHandler : IPeerHandler
 
     public void Fail(Exception fault) => _answer.SetException(fault);
 
-    public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         Requests.Enqueue(request);
         _arrived.TrySetResult();

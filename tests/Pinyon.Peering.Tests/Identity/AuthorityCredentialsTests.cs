@@ -27,18 +27,18 @@ public sealed class AuthorityCredentialsTests : IDisposable
     public void FindNames_Certificate_IsItsNameOrRefused(
         string? name, bool isOfAnotherCa, int from, int to, string? words)
     {
-        AuthorityCredentials credentials = Read("node9", _authority.Issue("node9"));
+        CaCredentials credentials = Read("node9", _authority.Issue("node9"));
         using X509Certificate2 shown = (isOfAnotherCa ? _other : _authority).Issue(name, from, to);
-        using var chain = new X509Chain { ChainPolicy = credentials.MakePolicy() };
+        using var chain = new X509Chain { ChainPolicy = credentials.CreateChainPolicy() };
         chain.Build(shown);
 
         if (words is null)
         {
-            credentials.FindNames(shown, chain).ShouldBe([name!]);
+            credentials.GetVerifiedNames(shown, chain).ShouldBe([name!]);
         }
         else
         {
-            Should.Throw<AuthenticationException>(() => credentials.FindNames(shown, chain))
+            Should.Throw<AuthenticationException>(() => credentials.GetVerifiedNames(shown, chain))
                 .Message.ShouldContain(words);
         }
     }
@@ -50,10 +50,10 @@ public sealed class AuthorityCredentialsTests : IDisposable
         Should.Throw<InvalidDataException>(() => Read("node9", _authority.Issue(name, from, to)))
             .Message.ShouldContain(words);
 
-    private AuthorityCredentials Read(string name, X509Certificate2 own)
+    private CaCredentials Read(string name, X509Certificate2 own)
     {
         using ECDsa key = own.GetECDsaPrivateKey()!;
-        return AuthorityCredentials.Read(
+        return CaCredentials.Read(
             name, Bytes(own.ExportCertificatePem()), Bytes(key.ExportPkcs8PrivateKeyPem()), Bytes(_authority.Pem));
     }
 

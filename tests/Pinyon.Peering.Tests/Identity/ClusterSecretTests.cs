@@ -29,16 +29,16 @@ public sealed class ClusterSecretTests
     [InlineData("a name of other letters: é, 節点")]
     public void FindName_OwnProof_IsTheName(string name)
     {
-        using X509Certificate2 certificate = Secret(One).Issue(name, TestAuthority.Now);
+        using X509Certificate2 certificate = Secret(One).IssueCertificate(name, TestAuthority.Now);
 
-        Secret(One).FindName(certificate).ShouldBe(name);
-        Secret(Other).FindName(certificate).ShouldBeNull();
+        Secret(One).GetVerifiedName(certificate).ShouldBe(name);
+        Secret(Other).GetVerifiedName(certificate).ShouldBeNull();
     }
 
     [Fact]
     public void FindName_ProofOfAnotherKeyOrName_IsNull()
     {
-        using X509Certificate2 seen = Secret(One).Issue("node1", TestAuthority.Now);
+        using X509Certificate2 seen = Secret(One).IssueCertificate("node1", TestAuthority.Now);
         byte[] proof = seen.Extensions[ClusterSecret.ProofOid]!.RawData;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using ECDsa same = seen.GetECDsaPrivateKey()!;
@@ -49,8 +49,8 @@ public sealed class ClusterSecretTests
         using X509Certificate2 cut = WithProof(same, proof[..32]);
         using X509Certificate2 none = new TestAuthority().Issue("node1");
 
-        Secret(One).FindName(copy).ShouldBe("node1");
-        new[] { replayed, renamed, cut, none }.Select(Secret(One).FindName).ShouldAllBe(name => name == null);
+        Secret(One).GetVerifiedName(copy).ShouldBe("node1");
+        new[] { replayed, renamed, cut, none }.Select(Secret(One).GetVerifiedName).ShouldAllBe(name => name == null);
     }
 
     private static ClusterSecret Secret(string text) => ClusterSecret.Parse(text).Single();

@@ -31,7 +31,7 @@ internal sealed class MemberFiles : IDisposable
     }
 
     public void WriteAuthorities(params TestAuthority[] authorities) =>
-        File.WriteAllLines(Certificate.Authority, authorities.Select(authority => authority.Pem));
+        File.WriteAllLines(Certificate.CaCertificate, authorities.Select(authority => authority.Pem));
 
     public void Dispose() => _directory.Delete(recursive: true);
 

@@ -130,7 +130,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
 
     private static string Thumbprint(PeerIdentity identity)
     {
-        X509Certificate2 own = identity.ForServer().ServerCertificateContext!.TargetCertificate;
+        X509Certificate2 own = identity.CreateServerOptions().ServerCertificateContext!.TargetCertificate;
         return own.Thumbprint;
     }
 
@@ -150,7 +150,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         using var transport = new PeerTransport(
             new PeeringOptions { Identity = identity, ConnectTimeout = Long, TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));
-        PeerReply reply = await peer.AskAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
+        PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
             .AsTask().WaitAsync(Long, Token);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }

@@ -22,7 +22,7 @@ public sealed class StrangerTests : IAsyncLifetime
 {
     private static readonly byte[] Greeting =
     [
-        .. new LaneHello(PeerHello.Unknown).ToBytes(),
+        .. new HelloMessage(PeerHello.Unknown).ToBytes(),
         .. RawLane.Frame(1, PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load }),
         .. RawLane.Frame(2, PeerRequests.Set("k"u8, [1])),
     ];
@@ -75,7 +75,7 @@ public sealed class StrangerTests : IAsyncLifetime
         {
             "expired" => _authority.Issue("node2", -9, -1),
             "other CA" => _other.Issue("node2"),
-            "proof by a secret" => ClusterSecret.Parse(MemberFiles.Secret)[0].Issue("node2", TestAuthority.Now),
+            "proof by a secret" => ClusterSecret.Parse(MemberFiles.Secret)[0].IssueCertificate("node2", TestAuthority.Now),
             _ => null,
         };
 
@@ -105,7 +105,7 @@ public sealed class StrangerTests : IAsyncLifetime
             if (read == 0) return false;
             count += read;
         }
-        while (LaneHello.Read(answer.AsSpan(0, count), out _, out length) is not LaneRead.Complete || count == length);
+        while (HelloMessage.Read(answer.AsSpan(0, count), out _, out length) is not FrameReadStatus.Complete || count == length);
         return true;
     }
 
@@ -118,7 +118,7 @@ public sealed class StrangerTests : IAsyncLifetime
         var options = new SslClientAuthenticationOptions
         {
             TargetHost = "",
-            ApplicationProtocols = [PeerProtocols.Lane],
+            ApplicationProtocols = [PeerProtocols.PeerConnection],
             RemoteCertificateValidationCallback = static (_, owner, _, _) => owner is not null,
             ClientCertificateContext =
                 shown is null ? null : SslStreamCertificateContext.Create(shown, additionalCertificates: null),

@@ -12,39 +12,39 @@ public sealed class LaneCallsTests
     private static readonly PeerRequest Request = PeerRequests.Get("k"u8);
 
     private readonly ManualTimeProvider _time = new();
-    private readonly LaneCalls _calls;
+    private readonly PendingRequests _calls;
 
-    public LaneCallsTests() => _calls = new LaneCalls(static () => new TimeoutException(), observer: null, _time);
+    public LaneCallsTests() => _calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Call_WhoseReplyCame_HasItAndItsNumberIsFree()
     {
-        LaneCall call = Open(Second);
-        Task<PeerReply> answer = call.Answer.AsTask();
+        PendingRequest call = Open(Second);
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
 
-        Complete(call.Number);
+        Complete(call.Id);
 
         (await answer).ShouldBe(Reply);
-        _calls.Take(call.Number).ShouldBeNull();
+        _calls.Remove(call.Id).ShouldBeNull();
         _calls.IsEmpty.ShouldBeTrue();
     }
 
     [Fact]
     public async Task Call_WhoseTimeIsOver_FailsAlone()
     {
-        Task<PeerReply> hasty = Open(Second).Answer.AsTask();
-        LaneCall patientCall = Open(3 * Second);
-        Task<PeerReply> patient = patientCall.Answer.AsTask();
-        Task<PeerReply> middle = Open(2 * Second).Answer.AsTask();
+        Task<PeerReply> hasty = Open(Second).ReplyTask.AsTask();
+        PendingRequest patientCall = Open(3 * Second);
+        Task<PeerReply> patient = patientCall.ReplyTask.AsTask();
+        Task<PeerReply> middle = Open(2 * Second).ReplyTask.AsTask();
 
         _time.Advance(Second);
         await Should.ThrowAsync<TimeoutException>(hasty);
         middle.IsCompleted.ShouldBeFalse();
         _time.Advance(Second);
         await Should.ThrowAsync<TimeoutException>(middle);
-        Complete(patientCall.Number);
+        Complete(patientCall.Id);
 
         (await patient).ShouldBe(Reply);
     }
@@ -53,21 +53,21 @@ public sealed class LaneCallsTests
     public async Task Call_UsedAgain_IsNotEndedByWhatBelongedToItsFirstUse()
     {
         using var leaving = new CancellationTokenSource();
-        LaneCall first = Open(Second);
-        first.Leaving = leaving.Token;
-        first.Watch();
-        ValueTask<PeerReply> answer = first.Answer;
-        Complete(first.Number);
+        PendingRequest first = Open(Second);
+        first.CallerToken = leaving.Token;
+        first.RegisterCancellation();
+        ValueTask<PeerReply> answer = first.ReplyTask;
+        Complete(first.Id);
         (await answer).ShouldBe(Reply);
-        LaneCall second = Open(3 * Second);
+        PendingRequest second = Open(3 * Second);
         second.ShouldBeSameAs(first);
-        Task<PeerReply> waits = second.Answer.AsTask();
+        Task<PeerReply> waits = second.ReplyTask.AsTask();
 
         await leaving.CancelAsync();
         _time.Advance(Second);
 
         waits.IsCompleted.ShouldBeFalse();
-        Complete(second.Number);
+        Complete(second.Id);
         (await waits).ShouldBe(Reply);
     }
 
@@ -75,15 +75,15 @@ public sealed class LaneCallsTests
     public async Task Call_ThatIsCancelled_FailsWithItsToken()
     {
         using var leaving = new CancellationTokenSource();
-        LaneCall call = Open(Second);
-        Task<PeerReply> answer = call.Answer.AsTask();
-        call.Leaving = leaving.Token;
-        call.Watch();
+        PendingRequest call = Open(Second);
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
+        call.CallerToken = leaving.Token;
+        call.RegisterCancellation();
 
         await leaving.CancelAsync();
 
         (await Should.ThrowAsync<OperationCanceledException>(answer)).CancellationToken.ShouldBe(leaving.Token);
-        _calls.Take(call.Number).ShouldBeNull();
+        _calls.Remove(call.Id).ShouldBeNull();
     }
 
     [Theory]
@@ -92,13 +92,13 @@ public sealed class LaneCallsTests
     internal async Task Call_ThatIsCancelled_SaysSoIfTheOtherSideMayWait(PeerOperation operation, bool isTold)
     {
         List<uint> left = [];
-        var calls = new LaneCalls(static () => new TimeoutException(), observer: null, _time) { Left = left.Add };
+        var calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time) { OnLoadCancelled = left.Add };
         using var leaving = new CancellationTokenSource();
-        calls.TryOpen(Request with { Operation = operation }, Second, out LaneCall? call).ShouldBeTrue();
-        uint number = call.Number;
-        Task<PeerReply> answer = call.Answer.AsTask();
-        call.Leaving = leaving.Token;
-        call.Watch();
+        calls.TryAdd(Request with { Operation = operation }, Second, out PendingRequest? call).ShouldBeTrue();
+        uint number = call.Id;
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
+        call.CallerToken = leaving.Token;
+        call.RegisterCancellation();
 
         await leaving.CancelAsync();
 
@@ -110,50 +110,50 @@ public sealed class LaneCallsTests
     [Fact]
     public async Task Open_WhenAllPlacesAreTaken_IsRefusedUntilOneIsFree()
     {
-        LaneCall[] all = [.. Enumerable.Range(0, LaneCalls.MaxOpen).Select(_ => Open(Second))];
-        _calls.TryOpen(Request, Second, out _).ShouldBeFalse();
+        PendingRequest[] all = [.. Enumerable.Range(0, PendingRequests.MaxCount).Select(_ => Open(Second))];
+        _calls.TryAdd(Request, Second, out _).ShouldBeFalse();
 
-        Task<PeerReply> answer = all[7].Answer.AsTask();
-        Complete(all[7].Number);
+        Task<PeerReply> answer = all[7].ReplyTask.AsTask();
+        Complete(all[7].Id);
         (await answer).ShouldBe(Reply);
 
-        _calls.TryOpen(Request, Second, out _).ShouldBeTrue();
-        all.Select(call => call.Number).Distinct().Count().ShouldBe(all.Length);
+        _calls.TryAdd(Request, Second, out _).ShouldBeTrue();
+        all.Select(call => call.Id).Distinct().Count().ShouldBe(all.Length);
     }
 
     [Fact]
     public async Task Close_WithCallsOpen_FailsThemAndWhoeverComes()
     {
-        Task<PeerReply> answer = Open(Second).Answer.AsTask();
+        Task<PeerReply> answer = Open(Second).ReplyTask.AsTask();
 
         _calls.Close(new InvalidOperationException("gone"));
 
         (await Should.ThrowAsync<InvalidOperationException>(answer.WaitAsync(30 * Second, Token)))
             .Message.ShouldBe("gone");
-        _calls.TryOpen(Request, Second, out _).ShouldBeFalse();
+        _calls.TryAdd(Request, Second, out _).ShouldBeFalse();
         _time.PendingTimers.ShouldBe(0);
     }
 
     [Fact]
     public void Open_WithTheLongestTimeOfANode_FitsATimerOfTheSystem()
     {
-        var calls = new LaneCalls(static () => new TimeoutException(), observer: null, TimeProvider.System);
+        var calls = new PendingRequests(static () => new TimeoutException(), observer: null, TimeProvider.System);
 
-        calls.TryOpen(Request, PinyonNodeOptions.MaxRequestTimeout, out _).ShouldBeTrue();
+        calls.TryAdd(Request, PinyonNodeOptions.MaxRequestTimeout, out _).ShouldBeTrue();
 
         calls.Close(new TimeoutException());
     }
 
-    private LaneCall Open(TimeSpan timeout)
+    private PendingRequest Open(TimeSpan timeout)
     {
-        _calls.TryOpen(Request, timeout, out LaneCall? call).ShouldBeTrue();
+        _calls.TryAdd(Request, timeout, out PendingRequest? call).ShouldBeTrue();
         return call;
     }
 
     private void Complete(uint number)
     {
-        LaneCall call = _calls.Take(number).ShouldNotBeNull();
-        call.Settle(Reply, null);
+        PendingRequest call = _calls.Remove(number).ShouldNotBeNull();
+        call.SetOutcome(Reply, null);
         call.Complete();
     }
 }

@@ -6,8 +6,8 @@ namespace Pinyon.Peering.Tests.Lanes;
 
 public sealed class LaneHelloTests
 {
-    private static readonly LaneHello Hello = new(
-        new PeerHello("nödé", ulong.MaxValue - 1, 77) { Oldest = 2, Newest = 65_535 }, "Not today.");
+    private static readonly HelloMessage Hello = new(
+        new PeerHello("nödé", ulong.MaxValue - 1, 77) { MinVersion = 2, MaxVersion = 65_535 }, "Not today.");
 
     [Fact]
     public void Read_EveryLength_IsCompleteWithTheLastByteAndNotBefore()
@@ -16,10 +16,10 @@ public sealed class LaneHelloTests
 
         for (int length = 0; length < bytes.Length; length++)
         {
-            LaneHello.Read(bytes.AsSpan(0, length), out _, out _).ShouldBe(LaneRead.More, $"{length} bytes");
+            HelloMessage.Read(bytes.AsSpan(0, length), out _, out _).ShouldBe(FrameReadStatus.NeedMoreData, $"{length} bytes");
         }
 
-        LaneHello.Read([.. bytes, 1, 2, 3], out LaneHello? read, out int taken).ShouldBe(LaneRead.Complete);
+        HelloMessage.Read([.. bytes, 1, 2, 3], out HelloMessage? read, out int taken).ShouldBe(FrameReadStatus.Complete);
         read.ShouldBe(Hello);
         taken.ShouldBe(bytes.Length);
     }
@@ -30,7 +30,7 @@ public sealed class LaneHelloTests
         byte[] bytes = [.. Hello.ToBytes(), 9, 9, 9];
         bytes[16] += 3;
 
-        LaneHello.Read(bytes, out LaneHello? read, out int taken).ShouldBe(LaneRead.Complete);
+        HelloMessage.Read(bytes, out HelloMessage? read, out int taken).ShouldBe(FrameReadStatus.Complete);
 
         read.ShouldBe(Hello);
         taken.ShouldBe(bytes.Length);
@@ -47,12 +47,12 @@ public sealed class LaneHelloTests
         bytes[16] = (byte)length;
         bytes[17] = 0;
 
-        LaneHello.Read(bytes, out LaneHello? read, out _).ShouldBe(LaneRead.Complete);
+        HelloMessage.Read(bytes, out HelloMessage? read, out _).ShouldBe(FrameReadStatus.Complete);
 
-        read.ShouldBe(new LaneHello(new PeerHello("", length < 8 ? 0 : ulong.MaxValue - 1, length < 16 ? 0 : 77UL)
+        read.ShouldBe(new HelloMessage(new PeerHello("", length < 8 ? 0 : ulong.MaxValue - 1, length < 16 ? 0 : 77UL)
         {
-            Oldest = 2,
-            Newest = 65_535,
+            MinVersion = 2,
+            MaxVersion = 65_535,
         }));
     }
 
@@ -61,7 +61,7 @@ public sealed class LaneHelloTests
     [InlineData("pinyon, lane")]
     [InlineData("x")]
     public void Read_SomethingElse_IsInvalidAtItsFirstWrongByte(string text) =>
-        LaneHello.Read(Encoding.ASCII.GetBytes(text), out _, out _).ShouldBe(LaneRead.Invalid);
+        HelloMessage.Read(Encoding.ASCII.GetBytes(text), out _, out _).ShouldBe(FrameReadStatus.Invalid);
 
     [Theory]
     [InlineData(1, 1, 1, 1, 1)]
@@ -71,9 +71,9 @@ public sealed class LaneHelloTests
     [InlineData(3, 4, 1, 2, null)]
     public void CommonVersion_OfTwoRanges_IsTheHighest(int oldest, int newest, int others, int newestOther, int? common)
     {
-        PeerHello one = PeerHello.Unknown with { Oldest = oldest, Newest = newest };
-        PeerHello other = PeerHello.Unknown with { Oldest = others, Newest = newestOther };
+        PeerHello one = PeerHello.Unknown with { MinVersion = oldest, MaxVersion = newest };
+        PeerHello other = PeerHello.Unknown with { MinVersion = others, MaxVersion = newestOther };
 
-        LaneHello.CommonVersion(one, other).ShouldBe(common);
+        HelloMessage.NegotiateVersion(one, other).ShouldBe(common);
     }
 }

@@ -90,9 +90,9 @@ public sealed class LaneInVirtualTimeTests
         byte[] answer = new byte[1000];
         int count = await client.ReadAsync(answer);
 
-        _time.Elapsed.ShouldBe(LaneService.HelloTime + Latency);
-        LaneHello.Read(answer.AsSpan(0, count), out LaneHello? hello, out _).ShouldBe(LaneRead.Complete);
-        hello!.Refusal.ShouldBe("The client's hello took more than 5 s.");
+        _time.Elapsed.ShouldBe(ServerConnection.HandshakeTimeout + Latency);
+        HelloMessage.Read(answer.AsSpan(0, count), out HelloMessage? hello, out _).ShouldBe(FrameReadStatus.Complete);
+        hello!.RejectionReason.ShouldBe("The client's hello took more than 5 s.");
         (await client.ReadAsync(answer)).ShouldBe(0);
         await serving;
     });
@@ -108,8 +108,8 @@ public sealed class LaneInVirtualTimeTests
     [Fact]
     public void Lane_ThatOpens_TellsEachSideWhatTheOtherHasClearedBeforeTheFirstRequestAndAnswer() => Run(async world =>
     {
-        world.OfClient = [new PeerFloors("pine", 7, 0, [])];
-        world.OfServer = [new PeerFloors("pine", 8, 0, []), new PeerFloors("fir", 9, 0, [])];
+        world.OfClient = [new GroupWatermarks("pine", 7, 0, [])];
+        world.OfServer = [new GroupWatermarks("pine", 8, 0, []), new GroupWatermarks("fir", 9, 0, [])];
 
         await world.AskAsync(PeerOperation.Get, 0);
 
@@ -121,8 +121,8 @@ public sealed class LaneInVirtualTimeTests
     {
         await world.AskAsync(PeerOperation.Get, 0);
 
-        world.OfClient = [new PeerFloors("pine", 7, 0, [])];
-        await world.AskAsync(PeerOperation.Give, 0);
+        world.OfClient = [new GroupWatermarks("pine", 7, 0, [])];
+        await world.AskAsync(PeerOperation.MigrateSlots, 0);
 
         _events.ShouldBe(["server: pine 7", "asked", "answered"]);
     });
@@ -154,7 +154,7 @@ public sealed class LaneInVirtualTimeTests
     }
 
     private void Run(Func<World, Task> test, NodeTimeProvider? clientsClock = null) =>
-        VirtualRun.Run(_time, Limit, async () =>
+        VirtualTimeContext.Run(_time, Limit, async () =>
         {
             var world = new World(_time, _events, clientsClock);
             await test(world);
@@ -166,17 +166,17 @@ public sealed class LaneInVirtualTimeTests
     {
         private readonly ManualTimeProvider _time;
         private readonly List<string> _events;
-        private readonly LaneClient _client;
+        private readonly ClientConnection _client;
         private readonly Task _lane;
 
         public World(ManualTimeProvider time, List<string> events, NodeTimeProvider? clientsClock)
         {
             _time = time;
             _events = events;
-            Port = new LanePort(this, new ParkedReplies(time), NullLogger.Instance, time);
+            Port = new PeerPortContext(this, new DeferredReplyStore(time), NullLogger.Instance, time);
             (InMemoryConnection client, ServersEnd) = InMemoryConnection.Make(time, Latency);
-            var options = new LaneOptions { Time = (TimeProvider?)clientsClock ?? time };
-            _client = new LaneClient(new Member("node1", "127.0.0.1:1"), options, this, FetchAsync);
+            var options = new PeerConnectionOptions { Time = (TimeProvider?)clientsClock ?? time };
+            _client = new ClientConnection(new Member("node1", "127.0.0.1:1"), options, this, FetchAsync);
             Func<Task>? whenRunning = clientsClock is null ? null : clientsClock.WhenRunningAsync;
             _lane = Task.WhenAll(
                 InMemoryLane.CarryAsync(_client, client, whenRunning), InMemoryLane.ServeAsync(Port, ServersEnd));
@@ -184,19 +184,19 @@ public sealed class LaneInVirtualTimeTests
 
         public static PeerHello Server { get; } = new("node1", 77, 88);
 
-        public LanePort Port { get; }
+        public PeerPortContext Port { get; }
 
         public InMemoryConnection ServersEnd { get; }
 
         public List<PeerHello> Opened { get; } = [];
 
-        public PeerFloors[]? OfClient { get; set; }
+        public GroupWatermarks[]? OfClient { get; set; }
 
-        public PeerFloors[]? OfServer { get; set; }
+        public GroupWatermarks[]? OfServer { get; set; }
 
-        IEnumerable<PeerFloors> IPeerObserver.Floors => OfClient ?? [];
+        IEnumerable<GroupWatermarks> IPeerObserver.Watermarks => OfClient ?? [];
 
-        IEnumerable<PeerFloors> IPeerHandler.Floors => OfServer ?? [];
+        IEnumerable<GroupWatermarks> IPeerHandler.Watermarks => OfServer ?? [];
 
         PeerHello IPeerHandler.Hello => Server;
 
@@ -207,53 +207,53 @@ public sealed class LaneInVirtualTimeTests
             PeerOperation operation, int milliseconds, CancellationToken cancellationToken = default)
         {
             PeerRequest request = PeerRequests.Get("k"u8) with { Operation = operation };
-            request = request with { Header = request.Header with { Wait = milliseconds } };
-            return await _client.AskAsync(request, Long, cancellationToken);
+            request = request with { Header = request.Header with { WaitMilliseconds = milliseconds } };
+            return await _client.SendAsync(request, Long, cancellationToken);
         }
 
         public Task EndAsync()
         {
-            _client.End(PeerFailure.Unreachable, "the test is over");
+            _client.Close(PeerFailure.Unreachable, "the test is over");
             ServersEnd.Dispose();
             return _lane;
         }
 
-        async ValueTask<PeerReply> IPeerHandler.AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+        async ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken)
         {
             if (OfClient is not null) _events.Add("asked");
             try
             {
                 if (request.Operation is PeerOperation.Load)
                 {
-                    await Task.Delay(TimeSpan.FromMilliseconds(request.Header.Wait), _time, cancellationToken);
+                    await Task.Delay(TimeSpan.FromMilliseconds(request.Header.WaitMilliseconds), _time, cancellationToken);
                 }
             }
             catch (OperationCanceledException)
             {
-                _events.Add($"{_time.Elapsed.TotalMilliseconds} ms: load {request.Header.Wait} was cancelled");
+                _events.Add($"{_time.Elapsed.TotalMilliseconds} ms: load {request.Header.WaitMilliseconds} was cancelled");
                 throw;
             }
 
             return new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
         }
 
-        void IPeerObserver.Opened(PeerHello hello) => Opened.Add(hello);
+        void IPeerObserver.OnConnected(PeerHello hello) => Opened.Add(hello);
 
-        void IPeerObserver.Cleared(PeerFloors floors) => _events.Add($"client: {floors.Group} {floors.All}");
+        void IPeerObserver.OnWatermarksReceived(GroupWatermarks watermarks) => _events.Add($"client: {watermarks.Group} {watermarks.All}");
 
-        void IPeerHandler.Cleared(PeerFloors floors) => _events.Add($"server: {floors.Group} {floors.All}");
+        void IPeerHandler.OnWatermarksReceived(GroupWatermarks watermarks) => _events.Add($"server: {watermarks.Group} {watermarks.All}");
 
-        void IPeerObserver.Replied(PeerReply reply)
+        void IPeerObserver.OnReply(PeerReply reply)
         {
             if (OfClient is not null) _events.Add("answered");
         }
 
-        void IPeerObserver.Failed(PeerException fault)
+        void IPeerObserver.OnFailure(PeerException exception)
         {
         }
 
         private ValueTask<PeerReply> FetchAsync(
             ulong ticket, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-            new(Port.Parked.Take(ticket)!);
+            new(Port.DeferredReplies.Remove(ticket)!);
     }
 }

@@ -16,23 +16,23 @@ public sealed class LaneInputTests
         var random = new Random(seed);
         (uint Call, byte Kind, byte[] Message)[] sent = [.. Enumerable.Range(0, 200).Select(i =>
             ((uint)random.Next(), (byte)random.Next(256), Bytes(random, random.Next(i % 50 == 49 ? 200_000 : 60))))];
-        byte[] wire = [.. new LaneHello(PeerHello.Unknown).ToBytes(), .. Written(sent)];
+        byte[] wire = [.. new HelloMessage(PeerHello.Unknown).ToBytes(), .. Written(sent)];
 
-        var input = new LaneInput();
+        var input = new FrameReader();
         bool isOpen = false;
         List<(uint, byte, byte[])> read = [];
         for (int at = 0; at < wire.Length;)
         {
-            Span<byte> free = input.Free.Span;
+            Span<byte> free = input.ReceiveBuffer.Span;
             int count = Math.Min(random.Next(1, seed == 1 ? 2 : 5000), Math.Min(free.Length, wire.Length - at));
             wire.AsSpan(at, count).CopyTo(free);
             at += count;
             input.Advance(count);
-            isOpen = isOpen || input.ReadHello(out _) is LaneRead.Complete;
+            isOpen = isOpen || input.ReadHello(out _) is FrameReadStatus.Complete;
             while (isOpen
-                && input.Read(out LaneFrame frame, out ReadOnlyMemory<byte> message) is LaneRead.Complete)
+                && input.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message) is FrameReadStatus.Complete)
             {
-                read.Add((frame.Call, (byte)frame.Kind, message.ToArray()));
+                read.Add((frame.RequestId, (byte)frame.Type, message.ToArray()));
             }
         }
 
@@ -48,27 +48,27 @@ public sealed class LaneInputTests
     [Fact]
     public void Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken()
     {
-        byte[] header = new byte[LaneFrame.HeaderLength];
-        new LaneFrame(LaneFrame.MaxLength + 1, 1, LaneKind.Ping).Write(header);
-        LaneInput input = Holding(header);
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(FrameHeader.MaxMessageLength + 1, 1, FrameType.Ping).Write(header);
+        FrameReader input = Holding(header);
 
-        input.Read(out _, out _).ShouldBe(LaneRead.Invalid);
+        input.Read(out _, out _).ShouldBe(FrameReadStatus.Invalid);
     }
 
     [Fact]
     public void Add_MessageThatCannotBeEncoded_LeavesNothingBehind()
     {
-        var buffer = new LaneBuffer();
-        buffer.TryAdd(1, LaneKind.Reply, "a"u8.ToArray(), Write, 1).ShouldBeTrue();
+        var buffer = new FrameBuffer();
+        buffer.TryAdd(1, FrameType.Reply, "a"u8.ToArray(), Write, 1).ShouldBeTrue();
         byte[] before = RawLane.ToBytes(buffer);
 
-        Should.Throw<InvalidOperationException>(() => buffer.TryAdd(2, LaneKind.Reply, 0, static (_, writer) =>
+        Should.Throw<InvalidOperationException>(() => buffer.TryAdd(2, FrameType.Reply, 0, static (_, writer) =>
         {
             writer.GetSpan(100);
             writer.Advance(100);
             throw new InvalidOperationException();
         }, int.MaxValue));
-        buffer.TryAdd(3, LaneKind.Reply, new byte[1001], Write, 1000).ShouldBeFalse();
+        buffer.TryAdd(3, FrameType.Reply, new byte[1001], Write, 1000).ShouldBeFalse();
 
         RawLane.ToBytes(buffer).ShouldBe(before);
     }
@@ -76,18 +76,18 @@ public sealed class LaneInputTests
     [Fact]
     public void Add_MoreThanABlockHolds_KeepsEachFrameWholeAndInItsPlace()
     {
-        var buffer = new LaneBuffer();
+        var buffer = new FrameBuffer();
         byte[][] messages = [.. new[] { 10_000, 10_000, 60_000, 0, 70_000, 300_000, 1 }.Select(
             length => Bytes(new Random(length), length))];
         for (int round = 0; round < 2; round++)
         {
             foreach (byte[] message in messages)
             {
-                buffer.TryAdd(1, LaneKind.Reply, message, Write, int.MaxValue).ShouldBeTrue();
-                buffer.TryAdd(2, LaneKind.Reply, new byte[90_000], Write, 1).ShouldBeFalse();
+                buffer.TryAdd(1, FrameType.Reply, message, Write, int.MaxValue).ShouldBeTrue();
+                buffer.TryAdd(2, FrameType.Reply, new byte[90_000], Write, 1).ShouldBeFalse();
             }
 
-            byte[] expected = [.. messages.SelectMany(message => RawLane.Frame(1, LaneKind.Reply, message))];
+            byte[] expected = [.. messages.SelectMany(message => RawLane.Frame(1, FrameType.Reply, message))];
             buffer.Length.ShouldBe(expected.Length);
             RawLane.ToBytes(buffer).ShouldBe(expected);
             buffer.Clear();
@@ -95,10 +95,10 @@ public sealed class LaneInputTests
         }
     }
 
-    private static LaneInput Holding(byte[] bytes)
+    private static FrameReader Holding(byte[] bytes)
     {
-        var input = new LaneInput();
-        bytes.CopyTo(input.Free);
+        var input = new FrameReader();
+        bytes.CopyTo(input.ReceiveBuffer);
         input.Advance(bytes.Length);
         return input;
     }
@@ -112,10 +112,10 @@ public sealed class LaneInputTests
 
     private static byte[] Written(IEnumerable<(uint Call, byte Kind, byte[] Message)> frames)
     {
-        var buffer = new LaneBuffer();
+        var buffer = new FrameBuffer();
         foreach ((uint call, byte kind, byte[] message) in frames)
         {
-            buffer.TryAdd(call, (LaneKind)kind, message, Write, int.MaxValue).ShouldBeTrue();
+            buffer.TryAdd(call, (FrameType)kind, message, Write, int.MaxValue).ShouldBeTrue();
         }
 
         return RawLane.ToBytes(buffer);

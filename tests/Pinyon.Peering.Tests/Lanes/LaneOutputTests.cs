@@ -10,17 +10,17 @@ namespace Pinyon.Peering.Tests.Lanes;
 
 public sealed class LaneOutputTests : IAsyncLifetime
 {
-    private const int FrameLength = LaneFrame.HeaderLength + 1;
+    private const int FrameLength = FrameHeader.HeaderLength + 1;
 
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly BlockingCollection<Exception> _faults = [];
     private readonly ManualTimeProvider _time = new();
-    private readonly LaneCork _cork = new();
-    private readonly LaneOutput _output;
-    private LaneStream _socket = null!;
+    private readonly WriteCoalescer _cork = new();
+    private readonly FrameWriter _output;
+    private PollingSocketStream _socket = null!;
     private Socket _other = null!;
 
-    public LaneOutputTests() => _output = new LaneOutput(_faults.Add, _time);
+    public LaneOutputTests() => _output = new FrameWriter(_faults.Add, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -30,7 +30,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(_listener.LocalEndpoint, Token);
         _other = await _listener.AcceptSocketAsync(Token);
-        _socket = new LaneStream(socket);
+        _socket = new PollingSocketStream(socket);
     }
 
     public ValueTask DisposeAsync()
@@ -46,27 +46,27 @@ public sealed class LaneOutputTests : IAsyncLifetime
     public async Task Add_BeforeItIsOpen_LeavesBehindThePreface()
     {
         Add(1);
-        _output.Backlog.ShouldBe(FrameLength);
+        _output.QueuedBytes.ShouldBe(FrameLength);
 
-        _output.Open(_socket, "preface"u8, floors: []);
+        _output.Open(_socket, "preface"u8, watermarks: []);
 
         byte[] sent = await ReadAsync(7 + FrameLength);
         sent[..7].ShouldBe("preface"u8.ToArray());
         sent[^1].ShouldBe((byte)1);
-        _output.Backlog.ShouldBe(0);
+        _output.QueuedBytes.ShouldBe(0);
     }
 
     [Fact]
     public async Task Add_ByACorkedThread_WaitsForCompanyAndOthersDoNot()
     {
-        _output.Open(_socket, hello: default, floors: []);
-        _cork.Hold();
+        _output.Open(_socket, hello: default, watermarks: []);
+        _cork.Begin();
 
         Add(1);
-        _output.Backlog.ShouldBe(FrameLength);
+        _output.QueuedBytes.ShouldBe(FrameLength);
         OnAnotherThread(() => Add(2));
-        int left = _output.Backlog;
-        _cork.Release();
+        int left = _output.QueuedBytes;
+        _cork.Flush();
 
         left.ShouldBe(0);
         (await ReadAsync(2 * FrameLength)).Where((_, at) => at % FrameLength == FrameLength - 1).ShouldBe([1, 2]);
@@ -75,62 +75,62 @@ public sealed class LaneOutputTests : IAsyncLifetime
     [Fact]
     public void Cork_ReleasedByAnotherThread_SendsOnAllLanesAndHoldsNothingMore()
     {
-        var second = new LaneOutput(_faults.Add, _time);
-        second.Open(Stream.Null, hello: default, floors: []);
-        _output.Open(_socket, hello: default, floors: []);
-        _cork.Hold();
+        var second = new FrameWriter(_faults.Add, _time);
+        second.Open(Stream.Null, hello: default, watermarks: []);
+        _output.Open(_socket, hello: default, watermarks: []);
+        _cork.Begin();
         Add(1);
-        second.Add(1, LaneKind.Ping);
-        (int, int) held = (_output.Backlog, second.Backlog);
+        second.Add(1, FrameType.Ping);
+        (int, int) held = (_output.QueuedBytes, second.QueuedBytes);
 
-        OnAnotherThread(_cork.Release);
+        OnAnotherThread(_cork.Flush);
         Add(2);
 
-        held.ShouldBe((FrameLength, LaneFrame.HeaderLength));
-        (_output.Backlog, second.Backlog).ShouldBe((0, 0));
+        held.ShouldBe((FrameLength, FrameHeader.HeaderLength));
+        (_output.QueuedBytes, second.QueuedBytes).ShouldBe((0, 0));
     }
 
     [Fact]
     public void Add_ManyByACorkedThread_LeaveADozenAtATimeAndTheRestWithTheCork()
     {
-        _output.Open(_socket, hello: default, floors: []);
-        _cork.Hold();
+        _output.Open(_socket, hello: default, watermarks: []);
+        _cork.Begin();
 
         int[] backlogs = [.. Enumerable.Range(1, 30).Select(number =>
         {
             Add((byte)number);
-            return _output.Backlog / FrameLength;
+            return _output.QueuedBytes / FrameLength;
         })];
 
         int[] dozen = [.. Enumerable.Range(1, 11), 0];
         backlogs.ShouldBe([.. dozen, .. dozen, .. dozen.Take(6)]);
-        _cork.Release();
-        _output.Backlog.ShouldBe(0);
+        _cork.Flush();
+        _output.QueuedBytes.ShouldBe(0);
     }
 
     [Fact]
     public void Add_AfterCorkUntilNext_LeavesWithTheNextTaskOfTheThreads()
     {
         var threads = new LaterScheduler();
-        _output.Open(_socket, hello: default, floors: []);
-        _output.CorkUntilNext(threads);
-        _output.CorkUntilNext(threads);
+        _output.Open(_socket, hello: default, watermarks: []);
+        _output.CoalesceUntilNextTask(threads);
+        _output.CoalesceUntilNextTask(threads);
 
         Add(1);
         Add(2);
-        _output.Backlog.ShouldBe(2 * FrameLength);
+        _output.QueuedBytes.ShouldBe(2 * FrameLength);
 
         threads.RunAll().ShouldBe(1);
-        _output.Backlog.ShouldBe(0);
+        _output.QueuedBytes.ShouldBe(0);
         Add(3);
-        _output.Backlog.ShouldBe(0);
+        _output.QueuedBytes.ShouldBe(0);
     }
 
     [Fact]
     public async Task Add_ByAnotherThread_DoesNotWaitForOneThatIsCorkedUntilItsNextTask()
     {
-        _output.Open(_socket, hello: default, floors: []);
-        _output.CorkUntilNext(new LaterScheduler());
+        _output.Open(_socket, hello: default, watermarks: []);
+        _output.CoalesceUntilNextTask(new LaterScheduler());
         Add(1);
 
         await Task.Factory.StartNew(
@@ -144,7 +144,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
     {
         using var stream = new WatchedStream();
 
-        _output.Open(stream, new byte[1 << 20], floors: []);
+        _output.Open(stream, new byte[1 << 20], watermarks: []);
 
         stream.Length.ShouldBe(1 << 20);
         stream.LongestWrite.ShouldBeLessThanOrEqualTo(64 << 10, "a slow network takes a piece in time, not all of it");
@@ -153,7 +153,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
     [Fact]
     public void Add_ToAnOutputThatBroke_TellsOnceAndGoesNowhere()
     {
-        _output.Open(_socket, hello: default, floors: []);
+        _output.Open(_socket, hello: default, watermarks: []);
         _socket.Dispose();
 
         Add(1);
@@ -169,7 +169,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
         AddMegabytes(32);   // more than the kernel takes on both sides
         await _time.WhenTimersAsync(1).WaitAsync(Token);
 
-        _time.Advance(LaneOutput.PieceTime - TimeSpan.FromMilliseconds(1));
+        _time.Advance(FrameWriter.WriteTimeout - TimeSpan.FromMilliseconds(1));
         _faults.ShouldBeEmpty();
         _time.Advance(TimeSpan.FromMilliseconds(1));
 
@@ -178,10 +178,10 @@ public sealed class LaneOutputTests : IAsyncLifetime
 
     private void AddMegabytes(int count)
     {
-        byte[] megabyte = new byte[LaneFrame.MaxLength];
+        byte[] megabyte = new byte[FrameHeader.MaxMessageLength];
         for (uint i = 0; i < count; i++)
         {
-            _output.TryAdd(i, LaneKind.Reply, megabyte, static (bytes, writer) => writer.Write(bytes)).ShouldBeTrue();
+            _output.TryAdd(i, FrameType.Reply, megabyte, static (bytes, writer) => writer.Write(bytes)).ShouldBeTrue();
         }
     }
 
@@ -193,7 +193,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
     }
 
     private void Add(byte number) => _output
-        .TryAdd(number, LaneKind.Reply, number, static (one, writer) => writer.Write([one])).ShouldBeTrue();
+        .TryAdd(number, FrameType.Reply, number, static (one, writer) => writer.Write([one])).ShouldBeTrue();
 
     private async Task<byte[]> ReadAsync(int count)
     {

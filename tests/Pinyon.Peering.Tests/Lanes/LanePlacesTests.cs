@@ -11,7 +11,7 @@ namespace Pinyon.Peering.Tests.Lanes;
 public sealed class LanePlacesTests : IAsyncLifetime
 {
     private static readonly PeerRequest Load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
-    private static readonly PeerRequest Revoke = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Revoke };
+    private static readonly PeerRequest Revoke = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Invalidate };
 
     private readonly WaitingLoads _handler = new();
     private GrpcHost _host = null!;
@@ -34,42 +34,42 @@ public sealed class LanePlacesTests : IAsyncLifetime
     [Fact]
     public async Task Loads_InAllTheirPlaces_RefuseTheNextLoadAndNoRevocation()
     {
-        byte[] loads = [.. Numbers(LanePlaces.MaxLoads).SelectMany(call => RawLane.Frame(call, Load))];
+        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawLane.Frame(call, Load))];
 
         await _client.SendAsync(loads, RawLane.Frame(100_000, Load), RawLane.Frame(100_001, Revoke));
 
-        (LaneFrame frame, byte[] words) = await _client.ReadAsync();
-        (frame.Call, frame.Kind, words[0]).ShouldBe((100_000U, LaneKind.Refusal, (byte)LaneRefusal.Busy));
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.RequestId, frame.Type, words[0]).ShouldBe((100_000U, FrameType.Rejection, (byte)RejectionCode.Busy));
         await _client.ReadReplyAsync(100_001);
-        _handler.Waiting.ShouldBe(LanePlaces.MaxLoads);
+        _handler.Waiting.ShouldBe(PeerRequestLimiter.MaxLoads);
     }
 
     [Fact]
     public async Task Load_WhoseCallerLeft_EndsAndFreesItsPlace()
     {
-        byte[] loads = [.. Numbers(LanePlaces.MaxLoads).SelectMany(call => RawLane.Frame(call, Load))];
-        await _client.SendAsync(loads, RawLane.Frame(0, LaneKind.Ping));
+        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawLane.Frame(call, Load))];
+        await _client.SendAsync(loads, RawLane.Frame(0, FrameType.Ping));
         await _client.ReadAsync();
 
-        await _client.SendAsync(RawLane.Frame(7, LaneKind.Cancel));
+        await _client.SendAsync(RawLane.Frame(7, FrameType.Cancel));
 
-        await EventuallyAsync(() => _handler.Waiting == LanePlaces.MaxLoads - 1);
+        await EventuallyAsync(() => _handler.Waiting == PeerRequestLimiter.MaxLoads - 1);
         uint call = 100_000;
         do
         {
             // The place is free a moment after the handler has ended.
-            await _client.SendAsync(RawLane.Frame(++call, Load), RawLane.Frame(0, LaneKind.Ping));
+            await _client.SendAsync(RawLane.Frame(++call, Load), RawLane.Frame(0, FrameType.Ping));
         }
-        while ((await _client.ReadAsync()).Frame.Kind is LaneKind.Refusal
-            && (await _client.ReadAsync()).Frame.Kind is LaneKind.Pong);
-        _handler.Waiting.ShouldBe(LanePlaces.MaxLoads);
+        while ((await _client.ReadAsync()).Frame.Type is FrameType.Rejection
+            && (await _client.ReadAsync()).Frame.Type is FrameType.Pong);
+        _handler.Waiting.ShouldBe(PeerRequestLimiter.MaxLoads);
         _host.Complaints.ShouldBeEmpty();
     }
 
     [Fact]
     public async Task Client_ThatLeaves_EndsItsLoads()
     {
-        await _client.SendAsync(RawLane.Frame(1, Load), RawLane.Frame(2, Load), RawLane.Frame(0, LaneKind.Ping));
+        await _client.SendAsync(RawLane.Frame(1, Load), RawLane.Frame(2, Load), RawLane.Frame(0, FrameType.Ping));
         await _client.ReadAsync();
         _handler.Waiting.ShouldBe(2);
 
@@ -92,21 +92,21 @@ public sealed class LanePlacesTests : IAsyncLifetime
         await other.ReadAsync();
         await EventuallyAsync(() => _handler.Answered == Count + 2);
 
-        Dictionary<LaneKind, int> answers = [];
+        Dictionary<FrameType, int> answers = [];
         for (int read = 0; read < Count; read++)
         {
-            LaneKind kind = (await _client.ReadAsync()).Frame.Kind;
+            FrameType kind = (await _client.ReadAsync()).Frame.Type;
             answers[kind] = answers.GetValueOrDefault(kind) + 1;
         }
 
-        answers.Keys.ShouldBe([LaneKind.Reply, LaneKind.Parked, LaneKind.Refusal], ignoreOrder: true);
-        answers[LaneKind.Parked].ShouldBe(ParkedReplies.MaxCount);
+        answers.Keys.ShouldBe([FrameType.Reply, FrameType.DeferredReply, FrameType.Rejection], ignoreOrder: true);
+        answers[FrameType.DeferredReply].ShouldBe(DeferredReplyStore.MaxCount);
     }
 
     [Fact]
     public async Task Client_ThatReadsNothing_IsClosedBeforeMemoryGrows()
     {
-        byte[] pings = [.. Numbers(10_000).SelectMany(call => RawLane.Frame(call, LaneKind.Ping))];
+        byte[] pings = [.. Numbers(10_000).SelectMany(call => RawLane.Frame(call, FrameType.Ping))];
 
         async Task FloodAsync()
         {
@@ -121,8 +121,8 @@ public sealed class LanePlacesTests : IAsyncLifetime
     [Fact]
     public async Task Clients_WithFramesThatComeInPart_LoseThoseThatHoldMost()
     {
-        byte[] part = RawLane.Frame(1, LaneKind.Request, new byte[LaneFrame.MaxLength])[..^1];
-        const int Count = 3 * (int)(LaneMemory.MaxBytes / LaneFrame.MaxLength);
+        byte[] part = RawLane.Frame(1, FrameType.Request, new byte[FrameHeader.MaxMessageLength])[..^1];
+        const int Count = 3 * (int)(ConnectionMemoryLimiter.MaxBytes / FrameHeader.MaxMessageLength);
         List<RawLane> hoarders = [];
         try
         {
@@ -155,7 +155,7 @@ public sealed class LanePlacesTests : IAsyncLifetime
 
     private async Task<RawLane> ConnectAsync()
     {
-        RawLane lane = await RawLane.ConnectAsync(_host.Address, new LaneHello(PeerHello.Unknown));
+        RawLane lane = await RawLane.ConnectAsync(_host.Address, new HelloMessage(PeerHello.Unknown));
         await lane.ReadHelloAsync();
         return lane;
     }

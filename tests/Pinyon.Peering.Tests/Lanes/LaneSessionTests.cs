@@ -9,7 +9,7 @@ namespace Pinyon.Peering.Tests.Lanes;
 /// <summary>The server side of a lane, with clients of other versions, and some that send invalid frames.</summary>
 public sealed class LaneSessionTests : IAsyncLifetime
 {
-    private static readonly LaneHello Hello = new(PeerHello.Unknown);
+    private static readonly HelloMessage Hello = new(PeerHello.Unknown);
 
     private readonly HeldPeerHandler _handler = new();
     private GrpcHost _host = null!;
@@ -47,9 +47,9 @@ public sealed class LaneSessionTests : IAsyncLifetime
     {
         _handler.Hold();
 
-        await GreetAsync(Get(1), RawLane.Frame(2, LaneKind.Ping));
+        await GreetAsync(Get(1), RawLane.Frame(2, FrameType.Ping));
 
-        (await _client.ReadAsync()).Frame.ShouldBe(new LaneFrame(0, 2, LaneKind.Pong));
+        (await _client.ReadAsync()).Frame.ShouldBe(new FrameHeader(0, 2, FrameType.Pong));
         _handler.Release();
         await _client.ReadReplyAsync(1);
     }
@@ -57,11 +57,11 @@ public sealed class LaneSessionTests : IAsyncLifetime
     [Fact]
     public async Task Hello_OfAnOlderVersionAlone_IsClosedWithASentence()
     {
-        await _client.SendAsync(new LaneHello(PeerHello.Unknown with { Oldest = 0, Newest = 0 }).ToBytes());
+        await _client.SendAsync(new HelloMessage(PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 }).ToBytes());
 
-        LaneHello answer = await _client.ReadHelloAsync();
-        answer.Refusal.ShouldBe("The client speaks versions 0 to 0 of the protocol, the server 1 to 1.");
-        answer.Peer.Newest.ShouldBe(1);
+        HelloMessage answer = await _client.ReadHelloAsync();
+        answer.RejectionReason.ShouldBe("The client speaks versions 0 to 0 of the protocol, the server 1 to 1.");
+        answer.Peer.MaxVersion.ShouldBe(1);
         await _client.EndAsync();
         _host.Complaints.ShouldContain(line => line.Contains("versions 0 to 0"));
     }
@@ -69,22 +69,22 @@ public sealed class LaneSessionTests : IAsyncLifetime
     [Fact]
     public async Task Hello_OfANewerVersionWithMoreFields_IsAnsweredByTheHighestCommonOne()
     {
-        byte[] newer = [.. new LaneHello(PeerHello.Unknown with { Oldest = 1, Newest = 9 }).ToBytes(), 1, 2, 3];
+        byte[] newer = [.. new HelloMessage(PeerHello.Unknown with { MinVersion = 1, MaxVersion = 9 }).ToBytes(), 1, 2, 3];
         newer[16] += 3;
 
         await _client.SendAsync(newer, Get(1));
 
-        (await _client.ReadHelloAsync()).Refusal.ShouldBeEmpty();
+        (await _client.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
         await _client.ReadReplyAsync(1);
     }
 
     [Fact]
     public async Task Frame_OfAnUnknownKind_IsUnsupportedAndTheNextAnswered()
     {
-        await GreetAsync(RawLane.Frame(1, (LaneKind)100, 1, 2, 3), Get(2));
+        await GreetAsync(RawLane.Frame(1, (FrameType)100, 1, 2, 3), Get(2));
 
-        (LaneFrame frame, byte[] words) = await _client.ReadAsync();
-        (frame.Call, frame.Kind, words[0]).ShouldBe((1U, LaneKind.Refusal, (byte)LaneRefusal.Unsupported));
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.RequestId, frame.Type, words[0]).ShouldBe((1U, FrameType.Rejection, (byte)RejectionCode.Unsupported));
         Encoding.UTF8.GetString(words).ShouldContain("100");
         await _client.ReadReplyAsync(2);
     }
@@ -92,10 +92,10 @@ public sealed class LaneSessionTests : IAsyncLifetime
     [Fact]
     public async Task Request_ThatIsNone_IsInvalidAndTheNextAnswered()
     {
-        await GreetAsync(RawLane.Frame(1, LaneKind.Request, 0xff, 0xff), Get(2));
+        await GreetAsync(RawLane.Frame(1, FrameType.Request, 0xff, 0xff), Get(2));
 
-        (LaneFrame frame, byte[] words) = await _client.ReadAsync();
-        (frame.Call, frame.Kind, words[0]).ShouldBe((1U, LaneKind.Refusal, (byte)LaneRefusal.Invalid));
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.RequestId, frame.Type, words[0]).ShouldBe((1U, FrameType.Rejection, (byte)RejectionCode.Invalid));
         await _client.ReadReplyAsync(2);
     }
 
@@ -106,8 +106,8 @@ public sealed class LaneSessionTests : IAsyncLifetime
 
         await GreetAsync(Get(1), Get(2));
 
-        (LaneFrame frame, byte[] words) = await _client.ReadAsync();
-        (frame.Call, frame.Kind, words[0]).ShouldBe((1U, LaneKind.Refusal, (byte)LaneRefusal.Failed));
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.RequestId, frame.Type, words[0]).ShouldBe((1U, FrameType.Rejection, (byte)RejectionCode.Failed));
         Encoding.UTF8.GetString(words).ShouldNotContain("secret");
         await _client.ReadReplyAsync(2);
         _host.Complaints.ShouldContain(line => line.Contains("secret"));
@@ -136,14 +136,14 @@ public sealed class LaneSessionTests : IAsyncLifetime
         await _client.EndAsync();
         using RawLane other = await RawLane.ConnectAsync(_host.Address, Hello);
         await other.ReadHelloAsync();
-        await other.SendAsync(RawLane.Frame(1, LaneKind.Ping));
-        (await other.ReadAsync()).Frame.Call.ShouldBe(1U);
+        await other.SendAsync(RawLane.Frame(1, FrameType.Ping));
+        (await other.ReadAsync()).Frame.RequestId.ShouldBe(1U);
     }
 
     [Fact]
     public async Task Host_ThatStops_EndsItsLanes()
     {
-        await GreetAsync(RawLane.Frame(1, LaneKind.Ping));
+        await GreetAsync(RawLane.Frame(1, FrameType.Ping));
         await _client.ReadAsync();
 
         await _host.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(30), Token);

@@ -24,41 +24,41 @@ public sealed class LaneStreamTests
     {
         (Socket one, Socket other) = await ConnectAsync();
         using X509Certificate2 certificate = MakeCertificate();
-        using var parked = new ParkedReplies(TimeProvider.System);
-        var port = new LanePort(new RecordingPeerHandler(), parked, NullLogger.Instance, TimeProvider.System);
+        using var parked = new DeferredReplyStore(TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), parked, NullLogger.Instance, TimeProvider.System);
         var member = new Member("node1", "127.0.0.1:1");
-        var client = new LaneClient(
-            member, new LaneOptions(), observer: null, (_, _, _, _) => throw new InvalidOperationException());
-        LaneThread.Start(() => Serve(port, other, certificate), static _ => { });
-        LaneThread.Start(() => Carry(client, one, certificate), client.End);
+        var client = new ClientConnection(
+            member, new PeerConnectionOptions(), observer: null, (_, _, _, _) => throw new InvalidOperationException());
+        ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
+        ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);
 
         PeerReply[] replies = await Task.WhenAll(Enumerable.Range(0, 200).Select(i =>
-            client.AskAsync(PeerRequests.Get(BitConverter.GetBytes(i)), Long, Token).AsTask()));
+            client.SendAsync(PeerRequests.Get(BitConverter.GetBytes(i)), Long, Token).AsTask()));
 
         replies.Select(reply => BitConverter.ToInt32(reply.Results[0].Value.Span)).ShouldBe(Enumerable.Range(0, 200));
-        client.End(PeerFailure.Unreachable, "the test is over");
+        client.Close(PeerFailure.Unreachable, "the test is over");
     }
 
-    private static void Serve(LanePort port, Socket socket, X509Certificate2 certificate)
+    private static void Serve(PeerPortContext port, Socket socket, X509Certificate2 certificate)
     {
-        using var stream = new SslStream(new LaneStream(socket));
+        using var stream = new SslStream(new PollingSocketStream(socket));
         stream.AuthenticateAsServer(certificate);
-        using var lane = new LaneService(port, stream);
-        while (lane.Receive(stream.Read(lane.Free.Span)))
+        using var lane = new ServerConnection(port, stream);
+        while (lane.Receive(stream.Read(lane.ReceiveBuffer.Span)))
         {
         }
     }
 
-    private static void Carry(LaneClient lane, Socket socket, X509Certificate2 certificate)
+    private static void Carry(ClientConnection lane, Socket socket, X509Certificate2 certificate)
     {
-        using var stream = new SslStream(new LaneStream(socket));
+        using var stream = new SslStream(new PollingSocketStream(socket));
         stream.AuthenticateAsClient(new SslClientAuthenticationOptions
         {
             TargetHost = "node1",
             RemoteCertificateValidationCallback = (_, shown, _, _) => shown!.Equals(certificate),
         });
         lane.Open(stream);
-        while (!lane.IsOver) lane.Receive(stream.Read(lane.Free.Span), static call => call.CompleteElsewhere());
+        while (!lane.IsClosed) lane.Receive(stream.Read(lane.ReceiveBuffer.Span), static call => call.CompleteOnThreadPool());
     }
 
     private static async Task<(Socket One, Socket Other)> ConnectAsync()

@@ -15,18 +15,18 @@ public sealed class LaneTurnTests : IDisposable
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
 
     private readonly FakeTimeProvider _time = new();
-    private readonly LaneWatch _watch;
-    private readonly LaneCalls _calls = new(static () => new TimeoutException(), observer: null, TimeProvider.System);
+    private readonly ReadLoopWatchdog _watch;
+    private readonly PendingRequests _calls = new(static () => new TimeoutException(), observer: null, TimeProvider.System);
     private readonly TaskCompletionSource _readsOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly LaneTurn _turn;
+    private readonly ReadLoop _turn;
 
     /// <summary>One for each continuation. A test that ended before them would dispose what they wait for.</summary>
     private readonly List<Task> _ended = [];
 
     public LaneTurnTests()
     {
-        _watch = new LaneWatch(_time);
-        _turn = new LaneTurn(_watch, _readsOn.SetResult, _time);
+        _watch = new ReadLoopWatchdog(_time);
+        _turn = new ReadLoop(_watch, _readsOn.SetResult, _time);
         _watch.Add(_turn);
     }
 
@@ -44,9 +44,9 @@ public sealed class LaneTurnTests : IDisposable
             Add(() => wentOn.Add((number, Environment.CurrentManagedThreadId)));
         }
 
-        _turn.HandOver().ShouldBeTrue();
+        _turn.CompleteBatch().ShouldBeTrue();
         Add(() => wentOn.Add((20, Environment.CurrentManagedThreadId)));
-        _turn.HandOver().ShouldBeTrue();
+        _turn.CompleteBatch().ShouldBeTrue();
 
         wentOn.ShouldBe(Enumerable.Range(0, 21).Select(i => (i, Environment.CurrentManagedThreadId)));
         _readsOn.Task.IsCompleted.ShouldBeFalse();
@@ -67,7 +67,7 @@ public sealed class LaneTurnTests : IDisposable
         Add(last.SetResult);
 
         // The calls behind it wait until it returns, which it would never do if they were to continue here.
-        _turn.HandOver().ShouldBeTrue();
+        _turn.CompleteBatch().ShouldBeTrue();
         read.Set();
 
         await last.Task.WaitAsync(Long, Token);
@@ -82,7 +82,7 @@ public sealed class LaneTurnTests : IDisposable
         Add(() => Block(free));
         Add(other.SetResult);
 
-        var handingOver = Task.Run(_turn.HandOver, Token);
+        var handingOver = Task.Run(_turn.CompleteBatch, Token);
 
         await _readsOn.Task.WaitAsync(Long, Token);
         await other.Task.WaitAsync(Long, Token);
@@ -103,7 +103,7 @@ public sealed class LaneTurnTests : IDisposable
 
         Add(last.SetResult);
 
-        var handingOver = Task.Run(_turn.HandOver, Token);
+        var handingOver = Task.Run(_turn.CompleteBatch, Token);
 
         await last.Task.WaitAsync(Long, Token);
         free.Set();
@@ -119,12 +119,12 @@ public sealed class LaneTurnTests : IDisposable
 
     private void Add(Action goOn)
     {
-        _calls.TryOpen(PeerRequests.Get(), Long, out LaneCall? call).ShouldBeTrue();
-        _calls.Take(call.Number).ShouldBeSameAs(call);
-        call.Settle(new PeerReply(1, 2, []), null);
+        _calls.TryAdd(PeerRequests.Get(), Long, out PendingRequest? call).ShouldBeTrue();
+        _calls.Remove(call.Id).ShouldBeSameAs(call);
+        call.SetOutcome(new PeerReply(1, 2, []), null);
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _ended.Add(ended.Task);
-        call.Answer.GetAwaiter().OnCompleted(goOn + ended.SetResult);
+        call.ReplyTask.GetAwaiter().OnCompleted(goOn + ended.SetResult);
         _turn.Add(call);
     }
 }

@@ -18,14 +18,14 @@ public sealed class PeerLaneFaultTests : IDisposable
     private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
 
     private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
-    private readonly LaneWatch _watch = new(TimeProvider.System);
+    private readonly ReadLoopWatchdog _watch = new(TimeProvider.System);
     private Peer _lane;
     private volatile bool _hasThreads = true;
 
     public PeerLaneFaultTests()
     {
         _owner.Start();
-        _lane = Connect(new LaneOptions { KeepAlive = Timeout.InfiniteTimeSpan });
+        _lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -46,11 +46,11 @@ public sealed class PeerLaneFaultTests : IDisposable
         Task<PeerReply> second = AskAsync();
         uint two = await owner.ReadCallAsync();
 
-        await owner.ReplyAsync(two, Reply with { Ring = 22 });
-        await owner.ReplyAsync(one, Reply with { Ring = 11 });
+        await owner.ReplyAsync(two, Reply with { RingChecksum = 22 });
+        await owner.ReplyAsync(one, Reply with { RingChecksum = 11 });
 
-        (await first.WaitAsync(Long, Token)).Ring.ShouldBe(11UL);
-        (await second.WaitAsync(Long, Token)).Ring.ShouldBe(22UL);
+        (await first.WaitAsync(Long, Token)).RingChecksum.ShouldBe(11UL);
+        (await second.WaitAsync(Long, Token)).RingChecksum.ShouldBe(22UL);
     }
 
     [Fact]
@@ -64,33 +64,33 @@ public sealed class PeerLaneFaultTests : IDisposable
         await owner.ReplyAsync(call, Reply);
         await owner.ReplyAsync(call, Reply);
 
-        (await asked.WaitAsync(Long, Token)).Ring.ShouldBe(1UL);
+        (await asked.WaitAsync(Long, Token)).RingChecksum.ShouldBe(1UL);
         Task<PeerReply> next = AskAsync();
         await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
         await next.WaitAsync(Long, Token);
     }
 
     [Theory]
-    [InlineData(LaneRefusal.Unsupported, PeerFailure.Broken, false)]
-    [InlineData(LaneRefusal.Invalid, PeerFailure.Broken, false)]
-    [InlineData(LaneRefusal.Failed, PeerFailure.Broken, false)]
-    [InlineData((LaneRefusal)200, PeerFailure.Broken, false)]
-    [InlineData(LaneRefusal.Busy, PeerFailure.Busy, false)]
-    [InlineData(LaneRefusal.ReplyLost, PeerFailure.Busy, true)]
+    [InlineData(RejectionCode.Unsupported, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Invalid, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Failed, PeerFailure.InvalidMessage, false)]
+    [InlineData((RejectionCode)200, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Busy, PeerFailure.Busy, false)]
+    [InlineData(RejectionCode.ReplyLost, PeerFailure.Busy, true)]
     internal async Task Ask_Refusal_IsThatKindOfFailureAndSaysWhy(
-        LaneRefusal refusal, PeerFailure failure, bool wasOfReply)
+        RejectionCode refusal, PeerFailure failure, bool wasOfReply)
     {
         Task<PeerReply> asked = AskAsync();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
 
         await owner.SendAsync(RawLane.Frame(
-            await owner.ReadCallAsync(), LaneKind.Refusal, [(byte)refusal, .. "the reason"u8]));
+            await owner.ReadCallAsync(), FrameType.Rejection, [(byte)refusal, .. "the reason"u8]));
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
         told.Failure.ShouldBe(failure);
         told.Message.ShouldEndWith("the reason");
         told.WasNeverSent.ShouldBeFalse();
-        told.WasOfReply.ShouldBe(wasOfReply);
+        told.IsReplyFailure.ShouldBe(wasOfReply);
     }
 
     [Fact]
@@ -99,9 +99,9 @@ public sealed class PeerLaneFaultTests : IDisposable
         Task<PeerReply> asked = AskAsync();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
 
-        await owner.SendAsync(RawLane.Frame(await owner.ReadCallAsync(), (LaneKind)250));
+        await owner.SendAsync(RawLane.Frame(await owner.ReadCallAsync(), (FrameType)250));
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.Broken);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
         Task<PeerReply> next = AskAsync();
         await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
         await next.WaitAsync(Long, Token);
@@ -110,13 +110,13 @@ public sealed class PeerLaneFaultTests : IDisposable
     [Fact]
     public async Task Ask_MemberWithoutACommonVersion_IsBrokenSaysWhichAndWasNeverSent()
     {
-        PeerHello older = PeerHello.Unknown with { Oldest = 0, Newest = 0 };
+        PeerHello older = PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 };
         Task<PeerReply> asked = AskAsync();
-        using RawLane owner = await RawLane.AcceptAsync(_owner, new LaneHello(older));
+        using RawLane owner = await RawLane.AcceptAsync(_owner, new HelloMessage(older));
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
 
-        told.Failure.ShouldBe(PeerFailure.Broken);
+        told.Failure.ShouldBe(PeerFailure.InvalidMessage);
         told.Message.ShouldEndWith("it supports only versions 0 to 0 of the protocol");
         told.WasNeverSent.ShouldBeTrue();
         await owner.EndAsync();
@@ -126,7 +126,7 @@ public sealed class PeerLaneFaultTests : IDisposable
     public async Task Ask_MemberThatRefusesTheConnection_SaysItsSentence()
     {
         Task<PeerReply> asked = AskAsync();
-        using RawLane owner = await RawLane.AcceptAsync(_owner, new LaneHello(PeerHello.Unknown, "Not today."));
+        using RawLane owner = await RawLane.AcceptAsync(_owner, new HelloMessage(PeerHello.Unknown, "Not today."));
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
 
@@ -138,7 +138,7 @@ public sealed class PeerLaneFaultTests : IDisposable
     public async Task Ask_MemberThatNeverSaysHello_IsUnreachableAndWasNeverSent()
     {
         _lane.Dispose();
-        _lane = Connect(new LaneOptions { KeepAlive = TimeSpan.FromMilliseconds(300) });
+        _lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = TimeSpan.FromMilliseconds(300) });
         Task<PeerReply> asked = AskAsync();
         using Socket owner = await _owner.AcceptSocketAsync(Token);
 
@@ -154,13 +154,13 @@ public sealed class PeerLaneFaultTests : IDisposable
     {
         using var leaving = new CancellationTokenSource();
         PeerRequest load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
-        Task<PeerReply> asked = _lane.AskAsync(load, Long, leaving.Token).AsTask();
+        Task<PeerReply> asked = _lane.SendAsync(load, Long, leaving.Token).AsTask();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
         uint call = await owner.ReadCallAsync();
 
         await leaving.CancelAsync();
 
-        (await owner.ReadAsync()).Frame.ShouldBe(new LaneFrame(0, call, LaneKind.Cancel));
+        (await owner.ReadAsync()).Frame.ShouldBe(new FrameHeader(0, call, FrameType.Cancel));
         await Should.ThrowAsync<OperationCanceledException>(asked);
     }
 
@@ -173,13 +173,13 @@ public sealed class PeerLaneFaultTests : IDisposable
         Task<PeerReply> second = AskAsync();
         uint two = await owner.ReadCallAsync();
 
-        await owner.SendAsync(RawLane.Frame(one, LaneKind.Reply, 0xff, 0xff, 0xff));
+        await owner.SendAsync(RawLane.Frame(one, FrameType.Reply, 0xff, 0xff, 0xff));
         await owner.ReplyAsync(two, Reply with { Results = [] });
         Task<PeerReply> third = AskAsync();
         await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
 
         await third.WaitAsync(Long, Token);
-        (await Should.ThrowAsync<PeerException>(first)).Failure.ShouldBe(PeerFailure.Broken);
+        (await Should.ThrowAsync<PeerException>(first)).Failure.ShouldBe(PeerFailure.InvalidMessage);
         (await Should.ThrowAsync<PeerException>(second)).Message.ShouldContain("0 results for 1 items");
     }
 
@@ -192,7 +192,7 @@ public sealed class PeerLaneFaultTests : IDisposable
 
         await owner.SendAsync("HTTP/1.1 400 Bad Request\r\n\r\n"u8.ToArray());
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.Broken);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
     }
 
     [Fact]
@@ -200,11 +200,11 @@ public sealed class PeerLaneFaultTests : IDisposable
     {
         Task<PeerReply> asked = AskAsync();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
-        byte[] header = new byte[LaneFrame.HeaderLength];
-        new LaneFrame(uint.MaxValue, await owner.ReadCallAsync(), LaneKind.Reply).Write(header);
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, await owner.ReadCallAsync(), FrameType.Reply).Write(header);
         await owner.SendAsync(header);
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.Broken);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         await AskTheNextLaneAsync();
     }
@@ -215,12 +215,12 @@ public sealed class PeerLaneFaultTests : IDisposable
         Task<PeerReply> asked = AskAsync();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
         uint call = await owner.ReadCallAsync();
-        byte[] header = new byte[LaneFrame.HeaderLength];
-        new LaneFrame(uint.MaxValue, 1, LaneKind.Reply).Write(header);
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, 1, FrameType.Reply).Write(header);
 
         await owner.SendAsync([.. RawLane.Frame(call, Reply), .. header]);
 
-        (await asked.WaitAsync(Long, Token)).Ring.ShouldBe(1UL);
+        (await asked.WaitAsync(Long, Token)).RingChecksum.ShouldBe(1UL);
         await AskTheNextLaneAsync();
     }
 
@@ -288,13 +288,13 @@ public sealed class PeerLaneFaultTests : IDisposable
     {
         Task<PeerReply> first = AskAsync();
         using RawLane owner = await RawLane.AcceptAsync(_owner);
-        using Peer lane = Connect(new LaneOptions { KeepAlive = Timeout.InfiniteTimeSpan });
+        using Peer lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
         PeerRequest large = PeerRequests.Set("k"u8, new byte[60 << 10]);
 
         var asked = new List<Task<PeerReply>>();
         while (asked.Count < 10_000 && !asked.Exists(static task => task.IsFaulted))
         {
-            asked.Add(lane.AskAsync(large, Long, Token).AsTask());
+            asked.Add(lane.SendAsync(large, Long, Token).AsTask());
         }
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.Find(static task => task.IsFaulted)!);
@@ -309,19 +309,19 @@ public sealed class PeerLaneFaultTests : IDisposable
         await Should.ThrowAsync<PeerException>(first);
     }
 
-    private Peer Connect(LaneOptions options)
+    private Peer Connect(PeerConnectionOptions options)
     {
         var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
         var bulk = new BulkClient(member, new PeeringOptions(), MessageBudgets.Unbounded);
-        Action<LaneClient> carry = lane =>
-            new LaneReader(lane, member, options, _watch) { StartThread = StartThread }.Start();
-        return new Peer(member, options, carry, bulk, observer: null, closed: static _ => { });
+        Action<ClientConnection> carry = lane =>
+            new ClientConnectionDriver(lane, member, options, _watch) { StartThread = StartThread }.Start();
+        return new Peer(member, options, carry, bulk, observer: null, onDisposed: static _ => { });
     }
 
     private void StartThread(Action run, Action<Exception> onFault)
     {
         if (!_hasThreads) throw new IOException("There is no other thread.");
-        LaneThread.Start(run, onFault);
+        ConnectionThread.Start(run, onFault);
     }
 
     private async Task AskTheNextLaneAsync()
@@ -333,5 +333,5 @@ public sealed class PeerLaneFaultTests : IDisposable
     }
 
     private Task<PeerReply> AskAsync() =>
-        _lane.AskAsync(PeerRequests.Set("k"u8, [1]), Long, Token).AsTask();
+        _lane.SendAsync(PeerRequests.Set("k"u8, [1]), Long, Token).AsTask();
 }

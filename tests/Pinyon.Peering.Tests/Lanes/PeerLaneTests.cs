@@ -83,7 +83,7 @@ public sealed class PeerLaneTests : IAsyncLifetime
 
         PeerException fault = await Should.ThrowAsync<PeerException>(AskAsync(peer, "k"));
 
-        fault.Failure.ShouldBe(PeerFailure.Broken);
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldNotContain("secret");
         (await AskAsync(peer, "k")).Results.Select(Text).ShouldBe(["k"]);
     }
@@ -95,8 +95,8 @@ public sealed class PeerLaneTests : IAsyncLifetime
         _handler.Padding = 2 << 20;
 
         PeerException fault = await Should.ThrowAsync<PeerException>(AskAsync(peer, "k"));
-        fault.Failure.ShouldBe(PeerFailure.Broken);
-        fault.WasOfReply.ShouldBeTrue();
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
+        fault.IsReplyFailure.ShouldBeTrue();
 
         _handler.Padding = 0;
         (await AskAsync(peer, "k")).Results.Length.ShouldBe(1);
@@ -171,13 +171,13 @@ public sealed class PeerLaneTests : IAsyncLifetime
         IPeer peer = Connect();
         var header = PeerRequests.Header;
 
-        await peer.AskAsync(PeerRequests.Set("s"u8, new byte[1000]), Long, Token);
-        await peer.AskAsync(PeerRequests.Delete("d"u8), Long, Token);
-        await peer.AskAsync(new PeerRequest(PeerOperation.Revoke, "group", header, []), Long, Token);
-        await peer.AskAsync(new PeerRequest(PeerOperation.Renew, "group", header, []), Long, Token);
+        await peer.SendAsync(PeerRequests.Set("s"u8, new byte[1000]), Long, Token);
+        await peer.SendAsync(PeerRequests.Delete("d"u8), Long, Token);
+        await peer.SendAsync(new PeerRequest(PeerOperation.Invalidate, "group", header, []), Long, Token);
+        await peer.SendAsync(new PeerRequest(PeerOperation.RenewReadLease, "group", header, []), Long, Token);
 
         _handler.Requests.Select(request => request.Operation).ShouldBe(
-            [PeerOperation.Set, PeerOperation.Delete, PeerOperation.Revoke, PeerOperation.Renew]);
+            [PeerOperation.Set, PeerOperation.Delete, PeerOperation.Invalidate, PeerOperation.RenewReadLease]);
         _handler.Requests.ShouldAllBe(request => request.Header == header && request.Group == "group");
     }
 
@@ -188,7 +188,7 @@ public sealed class PeerLaneTests : IAsyncLifetime
         using var leaving = new CancellationTokenSource();
         _handler.Hold();
         var request = new PeerRequest(PeerOperation.Get, "group", Header, [new PeerItem("k")]);
-        Task<PeerReply> leaves = peer.AskAsync(request, Long, leaving.Token).AsTask();
+        Task<PeerReply> leaves = peer.SendAsync(request, Long, leaving.Token).AsTask();
         Task<PeerReply> stays = AskAsync(peer, "stays");
 
         await leaving.CancelAsync();
@@ -221,7 +221,7 @@ public sealed class PeerLaneTests : IAsyncLifetime
     private static Task<PeerReply> AskAsync(IPeer peer, TimeSpan timeout, params string[] keys)
     {
         PeerItem[] items = [.. keys.Select(key => new PeerItem(key))];
-        return peer.AskAsync(new PeerRequest(PeerOperation.Get, "group", Header, items), timeout, Token).AsTask();
+        return peer.SendAsync(new PeerRequest(PeerOperation.Get, "group", Header, items), timeout, Token).AsTask();
     }
 
     private IPeer Connect() =>

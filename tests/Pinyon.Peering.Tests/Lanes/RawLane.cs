@@ -16,7 +16,7 @@ internal sealed class RawLane(Socket socket) : IDisposable
     public Socket Socket => socket;
 
     /// <summary>Connects to a member, and says hello if there is one to say.</summary>
-    public static async Task<RawLane> ConnectAsync(Uri address, LaneHello? hello = null)
+    public static async Task<RawLane> ConnectAsync(Uri address, HelloMessage? hello = null)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 64 << 10 };
         await socket.ConnectAsync(address.Host, address.Port, Token);
@@ -26,60 +26,60 @@ internal sealed class RawLane(Socket socket) : IDisposable
     }
 
     /// <summary>Takes a connection, reads the hello on it and answers it.</summary>
-    public static async Task<RawLane> AcceptAsync(TcpListener listener, LaneHello? hello = null)
+    public static async Task<RawLane> AcceptAsync(TcpListener listener, HelloMessage? hello = null)
     {
         var lane = new RawLane(await listener.AcceptSocketAsync(Token));
         await lane.ReadHelloAsync();
-        await lane.SendAsync((hello ?? new LaneHello(PeerHello.Unknown)).ToBytes());
+        await lane.SendAsync((hello ?? new HelloMessage(PeerHello.Unknown)).ToBytes());
         return lane;
     }
 
     /// <summary>All frames of a buffer.</summary>
-    public static byte[] ToBytes(LaneBuffer buffer) =>
-        [.. Enumerable.Range(0, buffer.Blocks).SelectMany(block => buffer[block].ToArray())];
+    public static byte[] ToBytes(FrameBuffer buffer) =>
+        [.. Enumerable.Range(0, buffer.BlockCount).SelectMany(block => buffer[block].ToArray())];
 
-    public static byte[] Frame(uint call, LaneKind kind, params byte[] message)
+    public static byte[] Frame(uint call, FrameType kind, params byte[] message)
     {
-        var buffer = new LaneBuffer();
+        var buffer = new FrameBuffer();
         buffer.TryAdd(call, kind, message, static (bytes, writer) => writer.Write(bytes), int.MaxValue).ShouldBeTrue();
         return ToBytes(buffer);
     }
 
     public static byte[] Frame(uint call, PeerRequest request) =>
-        Frame(call, LaneKind.Request, Encode(request, RequestCodec.Write));
+        Frame(call, FrameType.Request, Encode(request, RequestCodec.Write));
 
     public static byte[] Frame(uint call, PeerReply reply) =>
-        Frame(call, LaneKind.Reply, Encode(reply, ReplyCodec.Write));
+        Frame(call, FrameType.Reply, Encode(reply, ReplyCodec.Write));
 
-    public async Task<LaneHello> ReadHelloAsync()
+    public async Task<HelloMessage> ReadHelloAsync()
     {
         byte[] begin = await ReadAsync(18);
         byte[] rest = await ReadAsync(BinaryPrimitives.ReadUInt16LittleEndian(begin.AsSpan(16)));
-        LaneHello.Read([.. begin, .. rest], out LaneHello? hello, out _).ShouldBe(LaneRead.Complete);
+        HelloMessage.Read([.. begin, .. rest], out HelloMessage? hello, out _).ShouldBe(FrameReadStatus.Complete);
         return hello!;
     }
 
-    public async Task<(LaneFrame Frame, byte[] Message)> ReadAsync()
+    public async Task<(FrameHeader Frame, byte[] Message)> ReadAsync()
     {
-        var frame = LaneFrame.Read(await ReadAsync(LaneFrame.HeaderLength));
+        var frame = FrameHeader.Read(await ReadAsync(FrameHeader.HeaderLength));
         return (frame, await ReadAsync((int)frame.Length));
     }
 
     /// <summary>Reads the number of the next request. A slow test is pinged before.</summary>
     public async Task<uint> ReadCallAsync()
     {
-        LaneFrame frame;
+        FrameHeader frame;
         do frame = (await ReadAsync()).Frame;
-        while (frame.Kind is LaneKind.Ping);
-        frame.Kind.ShouldBe(LaneKind.Request);
-        return frame.Call;
+        while (frame.Type is FrameType.Ping);
+        frame.Type.ShouldBe(FrameType.Request);
+        return frame.RequestId;
     }
 
     public async Task<PeerReply> ReadReplyAsync(uint call)
     {
-        (LaneFrame frame, byte[] message) = await ReadAsync();
-        (frame.Call, frame.Kind).ShouldBe((call, LaneKind.Reply));
-        ReplyCodec.Read(message, out PeerReply? reply).ShouldBe(WireFault.None);
+        (FrameHeader frame, byte[] message) = await ReadAsync();
+        (frame.RequestId, frame.Type).ShouldBe((call, FrameType.Reply));
+        ReplyCodec.Read(message, out PeerReply? reply).ShouldBe(ProtocolError.None);
         return reply!;
     }
 

@@ -7,11 +7,11 @@ public sealed class CallPlacesTests
     [Fact]
     public void IsFree_WhenAllPlacesAreTaken_LeavesNewConnectionsTheirEqualPart()
     {
-        var places = new CallPlaces(100);
-        using CallPlaces.Part greedy = places.Open();
+        var places = new BulkCallLimiter(100);
+        using BulkCallLimiter.ConnectionQuota greedy = places.AddConnection();
         TakeAll(greedy).ShouldBe(100);
 
-        using CallPlaces.Part late = places.Open();
+        using BulkCallLimiter.ConnectionQuota late = places.AddConnection();
 
         (TakeAll(greedy), TakeAll(late)).ShouldBe((0, 50));
     }
@@ -19,20 +19,20 @@ public sealed class CallPlacesTests
     [Fact]
     public async Task Wait_ForAPlace_EndsWhenACallOfTheConnectionHasEnded()
     {
-        using CallPlaces.Part one = new CallPlaces(100).Open();
+        using BulkCallLimiter.ConnectionQuota one = new BulkCallLimiter(100).AddConnection();
         TakeAll(one);
         Task waiting = one.WaitAsync().AsTask();
         waiting.IsCompleted.ShouldBeFalse();
 
-        one.GiveBack();
+        one.Release();
 
         await waiting;
     }
 
-    private static int TakeAll(CallPlaces.Part part)
+    private static int TakeAll(BulkCallLimiter.ConnectionQuota part)
     {
         int count = 0;
-        for (; part.IsFree; count++) part.Take();
+        for (; part.HasPermit; count++) part.Acquire();
         return count;
     }
 }

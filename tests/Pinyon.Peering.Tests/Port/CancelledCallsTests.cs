@@ -13,15 +13,15 @@ public sealed class CancelledCallsTests
     private const byte Reset = 3;
     private const int MostCalls = 10;
 
-    private readonly CallPlaces.Part _places = new CallPlaces(MostCalls).Open();
-    private readonly CancelledCalls _cancelled;
+    private readonly BulkCallLimiter.ConnectionQuota _places = new BulkCallLimiter(MostCalls).AddConnection();
+    private readonly RapidResetGuard _cancelled;
     private readonly Pipe _sent = new();
-    private readonly WatchedTransport _input;
+    private readonly ThrottledHttp2Transport _input;
 
     public CancelledCallsTests()
     {
-        _cancelled = new CancelledCalls(new DefaultConnectionContext());
-        _input = new WatchedTransport(new DuplexPipe(_sent.Reader, _sent.Writer), _places, _cancelled);
+        _cancelled = new RapidResetGuard(new DefaultConnectionContext());
+        _input = new ThrottledHttp2Transport(new DuplexPipe(_sent.Reader, _sent.Writer), _places, _cancelled);
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -29,7 +29,7 @@ public sealed class CancelledCallsTests
     [Fact]
     public async Task Calls_ThatAreCancelledBeforeTheirMessages_AreNotSeenAtAll()
     {
-        await SendAsync(4096, [.. Numbers(CancelledCalls.Most).SelectMany(
+        await SendAsync(4096, [.. Numbers(RapidResetGuard.MaxExcessResets).SelectMany(
             static call => (byte[])[.. Frame(Headers, call, 100), .. Frame(Reset, call, 4)])]);
 
         ReadResult read = await _input.ReadAsync(Token);
@@ -63,7 +63,7 @@ public sealed class CancelledCallsTests
     public async Task Calls_BeyondThePlacesForThem_AreSeenWhenOthersHaveEnded()
     {
         await SendAsync(4096, [.. Numbers(2).SelectMany(static call => Frame(Headers, call, 100))]);
-        for (int i = 0; i < MostCalls; i++) _places.Take();
+        for (int i = 0; i < MostCalls; i++) _places.Acquire();
 
         ReadResult first = await _input.ReadAsync(Token);
         first.Buffer.Length.ShouldBe(24 + 9, "nothing but the header of the frame in which the first one begins");
@@ -71,7 +71,7 @@ public sealed class CancelledCallsTests
         Task<ReadResult> next = _input.ReadAsync(Token).AsTask();
         await Task.Yield();
         next.IsCompleted.ShouldBeFalse();
-        _places.GiveBack();
+        _places.Release();
 
         (await next).Buffer.Length.ShouldBe(100 + 9);
     }
@@ -79,10 +79,10 @@ public sealed class CancelledCallsTests
     [Fact]
     public void Calls_ThatAreCancelledWithTheirMessages_AreWelcome()
     {
-        foreach (int call in Numbers(100)) _cancelled.Begin(call);
-        foreach (int call in Numbers(100)) _cancelled.Send(call);
+        foreach (int call in Numbers(100)) _cancelled.OnHeaders(call);
+        foreach (int call in Numbers(100)) _cancelled.OnData(call);
 
-        foreach (int call in Numbers(100)) _cancelled.Cancel(call);
+        foreach (int call in Numbers(100)) _cancelled.OnReset(call);
 
         _cancelled.IsClosed.ShouldBeFalse();
     }
@@ -90,11 +90,11 @@ public sealed class CancelledCallsTests
     [Fact]
     public void Calls_ThatAreCarriedOut_MakeUpForOthers()
     {
-        foreach (int call in Numbers(10 * CancelledCalls.Most))
+        foreach (int call in Numbers(10 * RapidResetGuard.MaxExcessResets))
         {
-            _cancelled.Begin(call);
-            if (call % 4 == 1) _cancelled.Cancel(call);
-            else _cancelled.End();
+            _cancelled.OnHeaders(call);
+            if (call % 4 == 1) _cancelled.OnReset(call);
+            else _cancelled.OnCallCompleted();
         }
 
         _cancelled.IsClosed.ShouldBeFalse();

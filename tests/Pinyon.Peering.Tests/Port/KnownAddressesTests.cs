@@ -10,7 +10,7 @@ public sealed class KnownAddressesTests
     [InlineData("[::]:1")]
     public void Refresh_WithAnAddressThatNoHostHas_FindsTheOthers(string address)
     {
-        var known = new KnownAddresses(
+        var known = new MemberAddressCache(
             () => [new Member("liar", address), new Member("node1", "127.0.0.1:1")], TimeProvider.System);
 
         known.Refresh();

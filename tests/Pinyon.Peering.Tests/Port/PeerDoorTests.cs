@@ -21,7 +21,7 @@ public sealed class PeerDoorTests
 
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
 
-    private static LaneHello Hello => new(PeerHello.Unknown);
+    private static HelloMessage Hello => new(PeerHello.Unknown);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -79,7 +79,7 @@ public sealed class PeerDoorTests
         var time = new FailingTime();
         await using GrpcHost host = await GrpcHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { TimeProvider = time });
-        byte[] hello = new LaneHello(PeerHello.Unknown).ToBytes();
+        byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
 
         time.FailsNext = true;
         using RawLane first = await RawLane.ConnectAsync(host.Address);
@@ -88,7 +88,7 @@ public sealed class PeerDoorTests
         using RawLane second = await RawLane.ConnectAsync(host.Address);
         await second.SendAsync(hello);
 
-        (await second.ReadHelloAsync()).Refusal.ShouldBeEmpty();
+        (await second.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
         host.Complaints.Single().ShouldContain("There is no memory for a timer");
     }
 
@@ -103,7 +103,7 @@ public sealed class PeerDoorTests
             // The second try waits: on a busy machine a stranger's thread may end later than the door expects.
             wasRefused = !threads.Wait(wasRefused ? Long : TimeSpan.Zero);
             if (wasRefused) throw new IOException("There is no other thread.");
-            LaneThread.Start(
+            ConnectionThread.Start(
                 () =>
                 {
                     run();
@@ -116,10 +116,10 @@ public sealed class PeerDoorTests
                 });
         }
 
-        using var parked = new ParkedReplies(TimeProvider.System);
-        var port = new LanePort(new RecordingPeerHandler(), parked, NullLogger.Instance, TimeProvider.System);
+        using var parked = new DeferredReplyStore(TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), parked, NullLogger.Instance, TimeProvider.System);
         int memberPort = 0;
-        await using var door = new PeerDoor(
+        await using var door = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
             port,
             new PeeringOptions(),
@@ -136,7 +136,7 @@ public sealed class PeerDoorTests
         Volatile.Write(ref memberPort, ((IPEndPoint)member.Socket.LocalEndPoint!).Port);
         await member.SendAsync(Hello.ToBytes());
 
-        (await member.ReadHelloAsync()).Refusal.ShouldBeEmpty();
+        (await member.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
         strangers.ForEach(static stranger => stranger.Dispose());
     }
 
@@ -167,7 +167,7 @@ public sealed class PeerDoorTests
         using var transport = new PeerTransport(
             new PeeringOptions { Identity = identity, ConnectTimeout = Long, TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
-        PeerReply reply = await peer.AskAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
+        PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
             .AsTask().WaitAsync(Long, Token);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }

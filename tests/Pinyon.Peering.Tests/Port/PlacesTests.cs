@@ -16,9 +16,9 @@ public sealed class PlacesTests
     [InlineData(24, "AbCdEfgHi", "bd", "ACEfgHi")]
     public void Take_MoreThanThereAre_EndsTheOldestStrangerFirst(int most, string come, string leave, string stay)
     {
-        var places = new Places<string>(most, name => char.IsUpper(name[0]));
+        var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]));
 
-        string left = string.Concat(come.Select(name => places.Take(name.ToString())));
+        string left = string.Concat(come.Select(name => places.Admit(name.ToString())));
 
         (left, string.Concat(places.ToArray())).ShouldBe((leave, stay));
     }

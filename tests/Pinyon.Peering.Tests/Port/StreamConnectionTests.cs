@@ -8,7 +8,7 @@ public sealed class StreamConnectionTests
     [Fact]
     public async Task Abort_AfterTheEnd_FailsNowhere()
     {
-        var connection = new StreamConnection(new MemoryStream(), from: null);
+        var connection = new StreamConnection(new MemoryStream(), remoteEndPoint: null);
         CancellationToken closed = connection.ConnectionClosed;
         await connection.DisposeAsync();
 

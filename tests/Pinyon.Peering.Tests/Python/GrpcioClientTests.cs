@@ -19,7 +19,7 @@ public sealed class GrpcioClientTests
         set = set with { Items = [set.Items[0], new PeerItem("other")] };
         byte[] request = Misbehaviour.Announced(Bytes.Of(set, RequestCodec.Write));
         var waiting = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[200_000])]);
-        ulong ticket = host.Parked.Park(waiting, lane: this);
+        ulong ticket = host.Parked.Add(waiting, connectionKey: this);
         using var client = PythonProcess.Start(
             "bulk_client.py", $"{host.Address.Port}", PythonProcess.InOutput("Protos"), $"{ticket}");
         await client.WriteLineAsync(Convert.ToHexString(request));
@@ -49,7 +49,7 @@ public sealed class GrpcioClientTests
     private static PeerResult ResultOf(JsonElement answer)
     {
         byte[] reply = Convert.FromHexString(answer.GetProperty("reply").GetString()!);
-        ReplyCodec.Read(reply.AsMemory(sizeof(uint)), out PeerReply? read).ShouldBe(WireFault.None);
+        ReplyCodec.Read(reply.AsMemory(sizeof(uint)), out PeerReply? read).ShouldBe(ProtocolError.None);
         return read!.Results[0];
     }
 }

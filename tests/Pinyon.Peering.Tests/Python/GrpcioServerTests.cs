@@ -40,7 +40,7 @@ public sealed class GrpcioServerTests : IAsyncLifetime
     [InlineData(3_000_000)]
     public async Task Ask_RequestOfAnySize_IsAnswered(int length)
     {
-        PeerReply reply = await _client.AskAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token);
+        PeerReply reply = await _client.CallAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token);
 
         reply.Results.Single().Status.ShouldBe(PeerStatus.NotFound);
     }
@@ -50,7 +50,7 @@ public sealed class GrpcioServerTests : IAsyncLifetime
     {
         PeerException fault = await FailAsync("refuse"u8.ToArray(), Long);
 
-        fault.Failure.ShouldBe(PeerFailure.Broken);
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldContain("kein Schlüssel, 100%");
     }
 
@@ -74,5 +74,5 @@ public sealed class GrpcioServerTests : IAsyncLifetime
 
     private async Task<PeerException> FailAsync(byte[] value, TimeSpan timeout) =>
         await Should.ThrowAsync<PeerException>(
-        async () => await _client.AskAsync(PeerRequests.Set("k"u8, value), timeout, Token));
+        async () => await _client.CallAsync(PeerRequests.Set("k"u8, value), timeout, Token));
 }

@@ -31,20 +31,20 @@ public sealed class InProcessTransportTests
 
         reply.Results.Single().Value.ToArray().ShouldBe("k"u8.ToArray());
         _handler.Requests.Single().Items[0].Key.Bytes.ToArray().ShouldBe("k"u8.ToArray());
-        _transport.Calls(Node, PeerOperation.Get).ShouldBe(1);
-        _transport.Calls(Node, PeerOperation.Set).ShouldBe(0);
-        _transport.Calls(Node).ShouldBe(1);
+        _transport.GetRequestCount(Node, PeerOperation.Get).ShouldBe(1);
+        _transport.GetRequestCount(Node, PeerOperation.Set).ShouldBe(0);
+        _transport.GetRequestCount(Node).ShouldBe(1);
     }
 
     [Fact]
     public async Task Ask_Refused_IsUnreachableAndCounted()
     {
-        _transport.Set(Node, InProcessLink.Refused);
+        _transport.SetLink(Node, InProcessLinkState.Refused);
 
         (await FailAsync()).Message.ShouldBe("node2 (127.0.0.1:7947) is unreachable: connection refused");
 
         _handler.Requests.ShouldBeEmpty();
-        _transport.Calls(Node).ShouldBe(1);
+        _transport.GetRequestCount(Node).ShouldBe(1);
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class InProcessTransportTests
         IPeer stranger = _transport.Connect(new Member("node9", "127.0.0.1:9"));
 
         var fault = await Should.ThrowAsync<PeerException>(
-            async () => await stranger.AskAsync(PeerRequests.Get("k"u8), TimeSpan.FromSeconds(1), default));
+            async () => await stranger.SendAsync(PeerRequests.Get("k"u8), TimeSpan.FromSeconds(1), default));
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
     }
@@ -61,7 +61,7 @@ public sealed class InProcessTransportTests
     [Fact]
     public async Task Ask_Silent_TimesOutWhenTheClockSaysSo()
     {
-        _transport.Set(Node, InProcessLink.Silent);
+        _transport.SetLink(Node, InProcessLinkState.Silent);
         Task<PeerReply> asking = AskAsync(PeerRequests.Get("k"u8));
 
         _time.Advance(TimeSpan.FromMilliseconds(999));
@@ -74,7 +74,7 @@ public sealed class InProcessTransportTests
     [Fact]
     public async Task Ask_CallerLeaves_IsCancelledAndNoFailure()
     {
-        _transport.Set(Node, InProcessLink.Silent);
+        _transport.SetLink(Node, InProcessLinkState.Silent);
         using var leaving = new CancellationTokenSource();
         Task<PeerReply> asking = AskAsync(PeerRequests.Get("k"u8), leaving.Token);
 
@@ -88,7 +88,7 @@ public sealed class InProcessTransportTests
     {
         var fault = await Should.ThrowAsync<PeerException>(AskAsync(PeerRequests.Get(""u8)));
 
-        fault.Failure.ShouldBe(PeerFailure.Broken);
+        fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         _handler.Requests.ShouldBeEmpty();
     }
 
@@ -98,7 +98,7 @@ public sealed class InProcessTransportTests
         var small = new InProcessTransport(_time) { MaxMessageBytes = 100 };
         small.Listen(Node, _handler);
 
-        var fault = await Should.ThrowAsync<PeerException>(async () => await small.Connect(Node).AskAsync(
+        var fault = await Should.ThrowAsync<PeerException>(async () => await small.Connect(Node).SendAsync(
             PeerRequests.Set("k"u8, new byte[101]), TimeSpan.FromSeconds(1), TestContext.Current.CancellationToken));
 
         fault.Failure.ShouldBe(PeerFailure.TooLarge);
@@ -108,11 +108,11 @@ public sealed class InProcessTransportTests
     public async Task Ask_HandlerThrowsOrMiscounts_IsBroken()
     {
         _handler.Answer = _ => throw new InvalidOperationException("bug");
-        (await FailAsync()).Failure.ShouldBe(PeerFailure.Broken);
+        (await FailAsync()).Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         _handler.Answer = _ => new PeerReply(0, 0, []);
 
-        (await FailAsync()).Failure.ShouldBe(PeerFailure.Broken);
+        (await FailAsync()).Failure.ShouldBe(PeerFailure.InvalidMessage);
     }
 
     [Fact]
@@ -132,7 +132,7 @@ public sealed class InProcessTransportTests
     }
 
     private Task<PeerReply> AskAsync(PeerRequest request, CancellationToken? cancellationToken = null) => _peer
-        .AskAsync(request, TimeSpan.FromSeconds(1), cancellationToken ?? TestContext.Current.CancellationToken)
+        .SendAsync(request, TimeSpan.FromSeconds(1), cancellationToken ?? TestContext.Current.CancellationToken)
         .AsTask();
 
     private async Task<PeerException> FailAsync() =>

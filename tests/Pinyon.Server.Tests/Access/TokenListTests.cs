@@ -8,18 +8,18 @@ public sealed class TokenListTests
     private const string Hash = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b";   // of "secret"
 
     [Theory]
-    [InlineData($"a read {Hash}", Rights.Read)]
-    [InlineData($"a read,write {Hash}", Rights.Read | Rights.Write)]
-    [InlineData($"# ours\r\n\r\n\ta  admin  {Hash}  # until May\r\n", Rights.Admin)]
-    [InlineData($"old read {Hash}\nnew write {Hash}", Rights.Read | Rights.Write)]
+    [InlineData($"a read {Hash}", ClientPermissions.Read)]
+    [InlineData($"a read,write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
+    [InlineData($"# ours\r\n\r\n\ta  admin  {Hash}  # until May\r\n", ClientPermissions.Admin)]
+    [InlineData($"old read {Hash}\nnew write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
     public void RightsOf_TokenOfTheFile_AreThoseOfItsLines(string file, object rights)
     {
         TokenList list = Parse(file);
 
-        list.RightsOf("secret").ShouldBe((Rights)rights);
-        list.RightsOf("Secret").ShouldBeNull();
-        list.RightsOf("").ShouldBeNull();
-        list.RightsOf(new string('a', 1 << 20)).ShouldBeNull();
+        list.GetPermissions("secret").ShouldBe((ClientPermissions)rights);
+        list.GetPermissions("Secret").ShouldBeNull();
+        list.GetPermissions("").ShouldBeNull();
+        list.GetPermissions(new string('a', 1 << 20)).ShouldBeNull();
     }
 
     [Theory]
@@ -39,19 +39,19 @@ public sealed class TokenListTests
     {
         string[] lines = [.. Enumerable.Repeat($"a read {Hash}", 1_001)];
 
-        Parse(string.Join('\n', lines[1..])).RightsOf("secret").ShouldBe(Rights.Read);
+        Parse(string.Join('\n', lines[1..])).GetPermissions("secret").ShouldBe(ClientPermissions.Read);
         Should.Throw<InvalidDataException>(() => Parse(string.Join('\n', lines))).Message.ShouldContain("1000");
     }
 
     [Fact]
     public void Make_Token_IsNewAndKnownByItsLine()
     {
-        (string token, string line) = TokenList.Make("shop", "read,write");
+        (string token, string line) = TokenList.Generate("shop", "read,write");
 
-        Parse(line).RightsOf(token).ShouldBe(Rights.Read | Rights.Write);
+        Parse(line).GetPermissions(token).ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
         line.ShouldStartWith("shop read,write ");
         line.ShouldNotContain(token);
-        TokenList.Make("shop", "read").Token.ShouldNotBe(token);
+        TokenList.Generate("shop", "read").Token.ShouldNotBe(token);
     }
 
     private static TokenList Parse(string text) => TokenList.Parse(Encoding.UTF8.GetBytes(text));

@@ -64,7 +64,7 @@ public sealed class ContainerSettingsTests
         string MakeAndRead()
         {
             start.SignalAndWait(TestContext.Current.CancellationToken);
-            NewSecret.WriteIfMissing(path).ShouldBeNull();
+            SecretFileGenerator.WriteIfMissing(path).ShouldBeNull();
             return File.ReadAllText(path);
         }
     }

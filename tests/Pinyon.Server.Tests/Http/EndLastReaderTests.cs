@@ -15,7 +15,7 @@ public sealed class EndLastReaderTests
     [InlineData(true)]
     public async Task Read_EndThatComesWithTheLastBytes_IsShownAfterThem(bool isAwaited)
     {
-        var reader = new EndLastReader(_pipe.Reader);
+        var reader = new DeferredCompletionPipeReader(_pipe.Reader);
         ValueTask<ReadResult> early = isAwaited ? reader.ReadAsync(Cancellation) : default;
         await _pipe.Writer.WriteAsync("headbody"u8.ToArray(), Cancellation);
         await _pipe.Writer.CompleteAsync();
@@ -37,7 +37,7 @@ public sealed class EndLastReaderTests
     [Fact]
     public async Task Read_EndAfterBytesThatWereLookedAt_ShowsWhatIsNewFirst()
     {
-        var reader = new EndLastReader(_pipe.Reader);
+        var reader = new DeferredCompletionPipeReader(_pipe.Reader);
         await _pipe.Writer.WriteAsync("ab"u8.ToArray(), Cancellation);
         ReadResult first = await reader.ReadAsync(Cancellation);
         reader.AdvanceTo(first.Buffer.Start, first.Buffer.End);

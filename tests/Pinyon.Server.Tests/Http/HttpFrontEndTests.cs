@@ -13,7 +13,7 @@ public sealed class HttpFrontEndTests : IDisposable
     private const string Secret = "node7 (10.9.8.7:7946)";
 
     private readonly LogLines _log = new();
-    private readonly ClientAccess _access = new(null, NullLogger.Instance, TimeProvider.System);
+    private readonly TokenAuthenticator _access = new(null, NullLogger.Instance, TimeProvider.System);
     private readonly HttpFrontEnd _frontEnd;
 
     public HttpFrontEndTests() => _frontEnd = new(
@@ -66,7 +66,7 @@ public sealed class HttpFrontEndTests : IDisposable
         var error = new CacheException(failure, $"{Secret} is down", new IOException(Secret));
 
         await ShouldHideAsync(error);
-        await ShouldHideAsync(new KeysFailedException(2, [new BatchSetResult("pine", error)]));
+        await ShouldHideAsync(new BatchWriteException(2, [new BatchSetResult("pine", error)]));
     }
 
     [Fact]
@@ -97,7 +97,7 @@ public sealed class HttpFrontEndTests : IDisposable
         context.Response.Body = body;
         context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget = target;
 
-        await _frontEnd.AnswerAsync(context);
+        await _frontEnd.HandleAsync(context);
         await context.Response.BodyWriter.FlushAsync();
 
         return (context.Response.StatusCode, System.Text.Encoding.UTF8.GetString(body.ToArray()));

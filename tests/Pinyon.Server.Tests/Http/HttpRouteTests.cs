@@ -10,7 +10,7 @@ public sealed class HttpRouteTests
     {
         var route = new HttpRoute("new/", _ => Task.CompletedTask);
 
-        route.Needs(isRead: true).ShouldBe(Rights.Read);
-        route.Needs(isRead: false).ShouldBe(Rights.Write);
+        route.GetRequiredPermission(isRead: true).ShouldBe(ClientPermissions.Read);
+        route.GetRequiredPermission(isRead: false).ShouldBe(ClientPermissions.Write);
     }
 }

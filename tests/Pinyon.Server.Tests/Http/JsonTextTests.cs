@@ -14,7 +14,7 @@ public sealed class JsonTextTests
     [InlineData("\n\r\t\u0000\u001f\u007f", "\"\\n\\r\\t\\u0000\\u001f\u007f\"")]
     public void Quote_OfText_EscapesOnlyWhatJsonDemands(string text, string quoted)
     {
-        byte[] found = JsonText.Quote(Encoding.UTF8.GetBytes(text));
+        byte[] found = JsonStringEncoder.Quote(Encoding.UTF8.GetBytes(text));
 
         Encoding.UTF8.GetString(found).ShouldBe(quoted);
         JsonSerializer.Deserialize<string>(found).ShouldBe(text);
@@ -22,5 +22,5 @@ public sealed class JsonTextTests
 
     [Fact]
     public void Quote_OfWhatIsNotUtf8_IsStillJson() =>
-        JsonSerializer.Deserialize<string>(JsonText.Quote([(byte)'a', 0xFF, (byte)'b'])).ShouldBe("a\uFFFDb");
+        JsonSerializer.Deserialize<string>(JsonStringEncoder.Quote([(byte)'a', 0xFF, (byte)'b'])).ShouldBe("a\uFFFDb");
 }

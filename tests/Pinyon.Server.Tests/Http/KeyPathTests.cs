@@ -24,7 +24,7 @@ public sealed class KeyPathTests
     [InlineData("http://host:80/a/b?c", "a/b")]
     public void Decode_OfATarget_IsTheKeyAsItWasSent(string target, string key)
     {
-        KeyPath.Decode(KeyPath.Of(target), out CacheKey found).ShouldBeNull();
+        KeyPathParser.Decode(KeyPathParser.GetPath(target), out CacheKey found).ShouldBeNull();
 
         found.ToString().ShouldBe(key);
     }
@@ -41,7 +41,7 @@ public sealed class KeyPathTests
     [InlineData("/user:%ED%A0%BD", "not UTF-8")]
     public void Decode_OfWhatIsNoKey_SaysWhy(string target, string reason)
     {
-        RequestFault fault = KeyPath.Decode(KeyPath.Of(target), out _).ShouldNotBeNull();
+        RequestError fault = KeyPathParser.Decode(KeyPathParser.GetPath(target), out _).ShouldNotBeNull();
 
         fault.Status.ShouldBe(400);
         fault.Reason.ShouldContain(reason);
@@ -53,7 +53,7 @@ public sealed class KeyPathTests
     [InlineData(0xDE00)]
     public void Decode_OfAPathCutInsideACharacter_IsRefused(int half)
     {
-        RequestFault fault = KeyPath.Decode($"user:{(char)half}", out _).ShouldNotBeNull();
+        RequestError fault = KeyPathParser.Decode($"user:{(char)half}", out _).ShouldNotBeNull();
 
         (fault.Status, fault.Reason).ShouldBe((400, "The key is not UTF-8."));
     }
@@ -61,7 +61,7 @@ public sealed class KeyPathTests
     [Fact]
     public void Decode_OfAKeyBeyondTheLimit_IsTooLarge()
     {
-        KeyPath.Decode(new string('k', 65_535), out _).ShouldBeNull();
-        KeyPath.Decode(new string('k', 65_536), out _).ShouldNotBeNull().Status.ShouldBe(413);
+        KeyPathParser.Decode(new string('k', 65_535), out _).ShouldBeNull();
+        KeyPathParser.Decode(new string('k', 65_536), out _).ShouldNotBeNull().Status.ShouldBe(413);
     }
 }

@@ -10,7 +10,7 @@ namespace Pinyon.Server.Tests.Http;
 /// <summary>Who may ask a node to leave, where clients have no tokens.</summary>
 public sealed class LeaveApiTests : IHostApplicationLifetime, IDisposable
 {
-    private readonly ClientAccess _access = new(null, NullLogger.Instance, TimeProvider.System);
+    private readonly TokenAuthenticator _access = new(null, NullLogger.Instance, TimeProvider.System);
     private readonly CancellationTokenSource _stopping = new();
 
     public CancellationToken ApplicationStarted => CancellationToken.None;
@@ -42,7 +42,7 @@ public sealed class LeaveApiTests : IHostApplicationLifetime, IDisposable
         context.Connection.RemoteIpAddress = IPAddress.Parse(client);
         if (page is not null) context.Request.Headers.Origin = page;
 
-        await new LeaveApi(_access, this).AnswerAsync(context);
+        await new LeaveApi(_access, this).HandleAsync(context);
 
         context.Response.StatusCode.ShouldBe(status);
         _stopping.IsCancellationRequested.ShouldBe(status == 202);

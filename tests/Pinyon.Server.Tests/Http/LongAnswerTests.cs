@@ -61,8 +61,8 @@ public sealed class LongAnswerTests
         var aborted = new Aborted();
         context.Features.Set<IHttpRequestLifetimeFeature>(aborted);
         context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
-        Task sending = new LongAnswer(_time).SendAsync(
-            context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, isText: false);
+        Task sending = new StreamingResponse(_time).SendAsync(
+            context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, escapeAsJson: false);
         sending.IsCompleted.ShouldBeFalse();
 
         _time.Advance(TimeSpan.FromSeconds(20));
@@ -80,7 +80,7 @@ public sealed class LongAnswerTests
         CacheEntry entry = inMemory
             ? new CacheEntry(value, 0, 1, null)
             : new CacheEntry(default, 0, 1, null) { Stream = new OddPieces(value) };
-        await new LongAnswer(_time).SendAsync(context, entry, "\""u8.ToArray(), "\""u8.ToArray(), isText);
+        await new StreamingResponse(_time).SendAsync(context, entry, "\""u8.ToArray(), "\""u8.ToArray(), isText);
         return body.ToArray();
     }
 

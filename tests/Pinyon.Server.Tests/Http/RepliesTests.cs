@@ -12,5 +12,5 @@ public sealed class RepliesTests
     [InlineData(CacheFailure.TimedOut, StatusCodes.Status504GatewayTimeout)]
     [InlineData(CacheFailure.LoadFailed, StatusCodes.Status502BadGateway)]
     public void StatusOf_Failure_SaysWhetherToTryAgain(CacheFailure failure, int status) =>
-        Replies.StatusOf(failure).ShouldBe(status);
+        HttpResponses.GetStatusCode(failure).ShouldBe(status);
 }

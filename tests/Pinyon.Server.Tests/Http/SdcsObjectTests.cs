@@ -61,17 +61,17 @@ public sealed class SdcsObjectTests
     [Fact]
     public void Parse_MoreFieldsThanTheLimit_IsTooLarge()
     {
-        FaultOf($"{{{Fields(SdcsObject.MaxFields)}}}").ShouldBeNull();
-        FaultOf($"{{{Fields(SdcsObject.MaxFields + 1)}}}").ShouldNotBeNull().Status.ShouldBe(413);
+        FaultOf($"{{{Fields(SdcsBodyParser.MaxFields)}}}").ShouldBeNull();
+        FaultOf($"{{{Fields(SdcsBodyParser.MaxFields + 1)}}}").ShouldNotBeNull().Status.ShouldBe(413);
     }
 
     private static string Fields(int count) => string.Join(',', Enumerable.Repeat("\"a\":0", count));
 
     private static IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> PairsOf(string json)
     {
-        SdcsObject.Parse(Encoding.UTF8.GetBytes(json), out var pairs).ShouldBeNull();
+        SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), out var pairs).ShouldBeNull();
         return pairs;
     }
 
-    private static RequestFault? FaultOf(string json) => SdcsObject.Parse(Encoding.UTF8.GetBytes(json), out _);
+    private static RequestError? FaultOf(string json) => SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), out _);
 }

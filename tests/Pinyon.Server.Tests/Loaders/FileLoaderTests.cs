@@ -29,7 +29,7 @@ public sealed class FileLoaderTests : IDisposable
     {
         LoadResult result = await LoadAsync(key);
 
-        result.Kind.ShouldBe(LoadKind.Found);
+        result.Status.ShouldBe(LoadStatus.Found);
         Encoding.UTF8.GetString(result.Bytes.Span).ShouldBe(content);
     }
 
@@ -46,7 +46,7 @@ public sealed class FileLoaderTests : IDisposable
     [InlineData("sub\\a b.txt")]
     [InlineData("large/x")]
     public async Task Load_WhatIsNoFileBelowTheDirectory_IsNotFound(string key) =>
-        (await LoadAsync(key)).Kind.ShouldBe(LoadKind.NotFound);
+        (await LoadAsync(key)).Status.ShouldBe(LoadStatus.NotFound);
 
     [Fact]
     public async Task Load_PipeSocketOrDevice_IsNotFoundAndNotOpened()
@@ -59,12 +59,12 @@ public sealed class FileLoaderTests : IDisposable
         {
             LoadResult result = await Task.Run(() => LoadAsync(key).AsTask(), TestContext.Current.CancellationToken)
                 .WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
-            result.Kind.ShouldBe(LoadKind.NotFound, key);
+            result.Status.ShouldBe(LoadStatus.NotFound, key);
         }
 
         (await new FileLoader("/dev", 100).LoadAsync(
             "null", new LoadContext("docs", isRefresh: false), TestContext.Current.CancellationToken))
-            .Kind.ShouldBe(LoadKind.NotFound);
+            .Status.ShouldBe(LoadStatus.NotFound);
     }
 
     [Fact]
@@ -74,19 +74,19 @@ public sealed class FileLoaderTests : IDisposable
         await File.WriteAllTextAsync(
             Path.Combine(_root, "docs", @"a:b\c"), "odd", TestContext.Current.CancellationToken);
 
-        (await LoadAsync(@"a:b\c")).Kind.ShouldBe(LoadKind.Found);
+        (await LoadAsync(@"a:b\c")).Status.ShouldBe(LoadStatus.Found);
     }
 
     [Fact]
     public async Task Load_KeyThatIsNoText_IsNotFound() =>
-        (await LoadAsync(new CacheKey(new byte[] { 0xFF, 0x00 }))).Kind.ShouldBe(LoadKind.NotFound);
+        (await LoadAsync(new CacheKey(new byte[] { 0xFF, 0x00 }))).Status.ShouldBe(LoadStatus.NotFound);
 
     [Fact]
     public async Task Load_TooLarge_FailsAndSaysSo()
     {
         LoadResult result = await LoadAsync("large");
 
-        result.Kind.ShouldBe(LoadKind.Failed);
+        result.Status.ShouldBe(LoadStatus.Failed);
         result.Message.ShouldBe("The file has 101 bytes, more than the 100 allowed.");
     }
 

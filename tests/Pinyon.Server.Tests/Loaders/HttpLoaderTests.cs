@@ -44,9 +44,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("a/b c");
 
-        result.Kind.ShouldBe(LoadKind.Found);
+        result.Status.ShouldBe(LoadStatus.Found);
         Encoding.UTF8.GetString(result.Bytes.Span).ShouldBe("value");
-        result.Keep.ShouldBeTrue();
+        result.IsCacheable.ShouldBeTrue();
         result.TimeToLive.ShouldBeNull();
         _asked.ShouldBe("/x/a%2Fb%20c");
     }
@@ -73,7 +73,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k");
 
-        result.Keep.ShouldBe(seconds != 0);
+        result.IsCacheable.ShouldBe(seconds != 0);
         if (seconds != 0) result.TimeToLive.ShouldBe(seconds is { } some ? TimeSpan.FromSeconds(some) : null);
     }
 
@@ -126,7 +126,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k");
 
-        result.Keep.ShouldBe(seconds != 0);
+        result.IsCacheable.ShouldBe(seconds != 0);
         if (seconds != 0) result.TimeToLive.ShouldBe(seconds is { } some ? TimeSpan.FromSeconds(some) : null);
     }
 
@@ -145,7 +145,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k");
 
-        result.Kind.ShouldBe(LoadKind.NotFound);
+        result.Status.ShouldBe(LoadStatus.NotFound);
         result.TimeToLive.ShouldBe(TimeSpan.FromSeconds(7));
     }
 
@@ -163,7 +163,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k");
 
-        result.Kind.ShouldBe(LoadKind.Failed);
+        result.Status.ShouldBe(LoadStatus.Failed);
         result.Message.ShouldBe(message);
     }
 
@@ -180,7 +180,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k");
 
-        result.Kind.ShouldBe(LoadKind.Failed);
+        result.Status.ShouldBe(LoadStatus.Failed);
         result.Message.ShouldBe("The origin's response has more than 100 bytes.");
     }
 
@@ -209,7 +209,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
             context.Abort();
         };
 
-        (await LoadAsync("k")).Kind.ShouldBe(LoadKind.Failed);
+        (await LoadAsync("k")).Status.ShouldBe(LoadStatus.Failed);
     }
 
     [Fact]
@@ -222,7 +222,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k", $"http://127.0.0.1:{port}");
 
-        result.Kind.ShouldBe(LoadKind.Failed);
+        result.Status.ShouldBe(LoadStatus.Failed);
         result.Message.ShouldStartWith("The request to the origin failed: ");
     }
 
@@ -242,7 +242,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     private async Task<LoadResult> LoadAsync(CacheKey key, string? host = null, CancellationToken? token = null)
     {
         using var loader = new HttpLoader(
-            OriginTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!, MaxBytes, maxConnections: 4, _time);
+            OriginUrlTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!, MaxBytes, maxConnections: 4, _time);
         var context = new LoadContext("x", isRefresh: false);
         return await loader.LoadAsync(key, context, token ?? TestContext.Current.CancellationToken);
     }

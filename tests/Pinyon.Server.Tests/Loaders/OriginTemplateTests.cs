@@ -11,7 +11,7 @@ public sealed class OriginTemplateTests
     [InlineData("é", "http://h:1/x/%C3%A9.json")]
     [InlineData("../y", "http://h:1/x/..%2Fy.json")]
     public void AddressOf_AnyKey_StaysOnePartOfThePath(string key, string address) =>
-        OriginTemplate.TryParse("http://h:1/x/{key}.json")!.AddressOf(key)!.OriginalString.ShouldBe(address);
+        OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
 
     [Theory]
     [InlineData("{key}", ".")]
@@ -21,7 +21,7 @@ public sealed class OriginTemplateTests
     [InlineData(".{key}", ".")]
     [InlineData("{key}%2e", ".")]
     public void AddressOf_KeyThatMeansAnotherPlace_IsNone(string template, string key) =>
-        OriginTemplate.TryParse($"http://h/x/{template}")!.AddressOf(key).ShouldBeNull();
+        OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key).ShouldBeNull();
 
     [Theory]
     [InlineData("{key}", "...")]
@@ -31,7 +31,7 @@ public sealed class OriginTemplateTests
     [InlineData("{key}.json", ".")]
     [InlineData(".{key}", "..")]
     public void AddressOf_DotsThatMeanNoOtherPlace_AreAKey(string template, string key) =>
-        OriginTemplate.TryParse($"http://h/x/{template}")!.AddressOf(key)!.OriginalString
+        OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key)!.OriginalString
             .ShouldBe($"http://h/x/{template.Replace("{key}", key, StringComparison.Ordinal)}");
 
     [Theory]
@@ -45,5 +45,5 @@ public sealed class OriginTemplateTests
     [InlineData("http://user:word@h/{key}")]
     [InlineData("http://h/#{key}")]
     [InlineData("file:///etc/{key}")]
-    public void TryParse_NoOrigin_IsRefused(string text) => OriginTemplate.TryParse(text).ShouldBeNull();
+    public void TryParse_NoOrigin_IsRefused(string text) => OriginUrlTemplate.TryParse(text).ShouldBeNull();
 }

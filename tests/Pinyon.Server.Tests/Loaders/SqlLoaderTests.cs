@@ -121,7 +121,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
         await Should.ThrowAsync<OperationCanceledException>(load);
         (await TextAsync(count, state)).ShouldBe("0");
-        (await LoadAsync(loader, "0", Cancellation)).Kind.ShouldBe(LoadKind.Found);
+        (await LoadAsync(loader, "0", Cancellation)).Status.ShouldBe(LoadStatus.Found);
     }
 
     [Fact]
@@ -273,7 +273,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     private static async Task<string> TextAsync(SqlLoader loader, CacheKey key)
     {
         LoadResult got = await LoadAsync(loader, key, Cancellation);
-        return got.Kind == LoadKind.Found ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Kind}: {got.Message}";
+        return got.Status == LoadStatus.Found ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Status}: {got.Message}";
     }
 
     private async Task CommandMariaDbAsync(string sql)
@@ -300,9 +300,9 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         string kind, string query, Func<string, string>? change = null, int seconds = 600)
     {
         string connection = (await databases.GetAsync(kind)).Connection;
-        SqlKind driver = kind == "mariadb" ? SqlKind.MySql : Enum.Parse<SqlKind>(kind, ignoreCase: true);
+        DatabaseKind driver = kind == "mariadb" ? DatabaseKind.MySql : Enum.Parse<DatabaseKind>(kind, ignoreCase: true);
         GroupOptions group = new() { Name = "g", MaxConcurrentLoads = 2, LoadTimeout = TimeSpan.FromSeconds(seconds) };
-        return new SqlSource(driver, change?.Invoke(connection) ?? connection, query, 100, group).CreateLoader();
+        return new SqlLoaderOptions(driver, change?.Invoke(connection) ?? connection, query, 100, group).CreateLoader();
     }
 
     /// <summary>One database of each kind, started when a test first needs it.</summary>

@@ -193,17 +193,17 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         _directory.Delete(recursive: true);
     }
 
-    protected override Task<IMembership> StartAsync(params Member[] members) =>
-        Task.FromResult<IMembership>(Start(members));
+    protected override Task<IMembershipProvider> StartAsync(params Member[] members) =>
+        Task.FromResult<IMembershipProvider>(Start(members));
 
-    protected override Task<bool> TryChangeAsync(IMembership source, params Member[] members)
+    protected override Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members)
     {
         Write(string.Join(", ", members.Select(member => member.ToString())));
         Pass(Reads);
         return Task.FromResult(true);
     }
 
-    protected override Task<bool> TryFailAsync(IMembership source)
+    protected override Task<bool> TryFailAsync(IMembershipProvider source)
     {
         System.IO.File.Delete(File);
         Pass(Reads);

@@ -8,13 +8,13 @@ namespace Pinyon.Server.Tests.Shell;
 public sealed class ShellCommandsTests : IAsyncLifetime
 {
     private readonly WebApplication _app = ServerHost.Build(new Scene().OptionsOf("--demo", "--memory", "32MB"));
-    private ShellCommands _commands = null!;
+    private ShellInterpreter _commands = null!;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
-        _commands = ActivatorUtilities.CreateInstance<ShellCommands>(_app.Services);
+        _commands = ActivatorUtilities.CreateInstance<ShellInterpreter>(_app.Services);
         await _app.Services.GetRequiredService<PinyonNode>().JoinAsync(Cancellation);
     }
 
@@ -43,7 +43,7 @@ public sealed class ShellCommandsTests : IAsyncLifetime
     [Fact]
     public async Task Line_TooLong_IsRefusedAndNotRunInPart()
     {
-        (await RunAsync($"set a {new string('x', Terminal.MaxLine)}")).ShouldStartWith("A line has at most");
+        (await RunAsync($"set a {new string('x', Terminal.MaxLineLength)}")).ShouldStartWith("A line has at most");
         (await RunAsync($"get {new string('x', CacheKey.MaxLength + 1)}")).ShouldStartWith("A key is text of at most");
         (await RunAsync("get a")).ShouldBe("(none)");
     }
@@ -51,7 +51,7 @@ public sealed class ShellCommandsTests : IAsyncLifetime
     [Fact]
     public async Task Value_Long_IsShownInPart() =>
         (await RunAsync($"set a {new string('x', 100_000)}", "get a"))
-            .ShouldBe($"{new string('x', ShellText.MostShown)}… (100,000 bytes)");
+            .ShouldBe($"{new string('x', ShellText.MaxDisplayedBytes)}… (100,000 bytes)");
 
     private async Task<string?> RunAsync(params string[] lines)
     {

@@ -22,7 +22,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     {
         byte[] value = [.. Enumerable.Range(0, length).Select(i => (byte)i)];
 
-        using PeerReply reply = await server.AskAsync(Set(value), Long, CancellationToken.None);
+        using PeerReply reply = await server.SendAsync(Set(value), Long, CancellationToken.None);
         PeerReply whole = reply.IsStreamed ? await reply.ReadToEndAsync(CancellationToken.None) : reply;
 
         _taken.ShouldBe([length]);
@@ -32,11 +32,11 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [Fact]
     public void Connection_ThatBreaks_LosesTheReplyOfARequestThatWasCarriedOut() => Run(async (network, server) =>
     {
-        await server.AskAsync(Set([1]), Long, CancellationToken.None);
-        Task<PeerReply> asked = server.AskAsync(Set([1, 2]), Long, CancellationToken.None).AsTask();
+        await server.SendAsync(Set([1]), Long, CancellationToken.None);
+        Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Long, CancellationToken.None).AsTask();
         await Task.Delay(Latency * 1.5, _time);
 
-        network.Break(Client, Server);
+        network.BreakConnections(Client, Server);
 
         (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Unreachable);
         _taken.ShouldBe([1, 2]);
@@ -47,18 +47,18 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [InlineData(200_000)]
     public void Request_ThatCannotPass_IsUnreachableInTwoSeconds(int length) => Run(async (network, server) =>
     {
-        await server.AskAsync(Set([1]), Long, CancellationToken.None);
+        await server.SendAsync(Set([1]), Long, CancellationToken.None);
         TimeSpan began = _time.Elapsed;
-        network.Set(Server, Client, InProcessLink.Silent);
+        network.SetLink(Server, Client, InProcessLinkState.Silent);
 
         PeerException fault = await FaultAsync(
-            server.AskAsync(Set(new byte[length]), Long, CancellationToken.None).AsTask());
+            server.SendAsync(Set(new byte[length]), Long, CancellationToken.None).AsTask());
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
         (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));
     });
 
-    ValueTask<PeerReply> IPeerHandler.AnswerAsync(PeerRequest request, CancellationToken cancellationToken) =>
+    ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
         AnswerAsync(request, cancellationToken);
 
     private async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
@@ -76,7 +76,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     }
 
     private static PeerRequest Set(byte[] value) => new(
-        PeerOperation.Set, "group", new PeerHeader(1, 2, Final: false, NotAfter: 3), [new PeerItem("k", value)]);
+        PeerOperation.Set, "group", new PeerHeader(1, 2, IsFinal: false, NotAfter: 3), [new PeerItem("k", value)]);
 
     private static async Task<PeerException> FaultAsync(Task<PeerReply> asked)
     {
@@ -93,12 +93,12 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     }
 
     private void Run(Func<SimulatedNetwork, IPeer, Task> test) =>
-        VirtualRun.Run(_time, TimeSpan.FromMinutes(1), async () =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
         {
             var network = new SimulatedNetwork(_time, () => Latency);
-            network.Join(Server, _time);
+            network.CreateTransport(Server, _time);
             network.Listen(Server, this);
-            var transport = new SimulatedProcess(network.Join(Client, _time));
+            var transport = new SimulatedProcess(network.CreateTransport(Client, _time));
             await test(network, transport.Connect(Server));
         });
 }

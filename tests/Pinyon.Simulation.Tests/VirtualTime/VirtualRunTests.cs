@@ -13,7 +13,7 @@ public sealed class VirtualRunTests
     {
         List<int> order = [];
 
-        VirtualRun.Run(_time, Hour, () => Task.WhenAll(WaitAsync(30), WaitAsync(10), WaitAsync(20)));
+        VirtualTimeContext.Run(_time, Hour, () => Task.WhenAll(WaitAsync(30), WaitAsync(10), WaitAsync(20)));
 
         order.ShouldBe([10, 20, 30]);
         _time.Elapsed.ShouldBe(TimeSpan.FromMinutes(30));
@@ -27,7 +27,7 @@ public sealed class VirtualRunTests
 
     [Fact]
     public void Run_AnExceptionOfTheCode_ComesOut() =>
-        Should.Throw<FormatException>(() => VirtualRun.Run(_time, Hour, async () =>
+        Should.Throw<FormatException>(() => VirtualTimeContext.Run(_time, Hour, async () =>
         {
             await Task.Yield();
             throw new FormatException();
@@ -36,7 +36,7 @@ public sealed class VirtualRunTests
     [Fact]
     public void Run_WhatWaitsForNothing_IsAnError() =>
         Should.Throw<InvalidOperationException>(() =>
-            VirtualRun.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
+            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
 
     [Fact]
     public void Run_WhatOnlyTimersKeepAlive_IsAnErrorWhenTheTimeIsOver()
@@ -44,12 +44,12 @@ public sealed class VirtualRunTests
         using ITimer ticks = _time.CreateTimer(_ => { }, state: null, TimeSpan.Zero, TimeSpan.FromMinutes(1));
 
         Should.Throw<InvalidOperationException>(() =>
-            VirtualRun.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
+            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
     }
 
     [Fact]
     public void Run_CodeThatGoesOnByAnotherThread_IsAnError() =>
-        Should.Throw<InvalidOperationException>(() => VirtualRun.Run(_time, Hour, () =>
+        Should.Throw<InvalidOperationException>(() => VirtualTimeContext.Run(_time, Hour, () =>
         {
             SynchronizationContext run = SynchronizationContext.Current.ShouldNotBeNull();
             var other = new Thread(() => run.Post(_ => { }, state: null));

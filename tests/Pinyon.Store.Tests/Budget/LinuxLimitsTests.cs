@@ -14,7 +14,7 @@ public sealed class LinuxLimitsTests : IDisposable
     {
         Write("proc/meminfo", "MemTotal:       9000 kB\nMemAvailable:   1000 kB\n");
 
-        Lowest().ShouldBe(new MemoryLeft(1_024_000, "the machine"));
+        Lowest().ShouldBe(new AvailableMemory(1_024_000, "the machine"));
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class LinuxLimitsTests : IDisposable
         Write("sys/fs/cgroup/some/group/memory.max", "5000\n");
         Write("sys/fs/cgroup/some/memory.max", "3000\n");
 
-        MemoryLeft lowest = Lowest();
+        AvailableMemory lowest = Lowest();
 
         lowest.Bytes.ShouldBe(3000);
         lowest.Source.ShouldEndWith("some");
@@ -60,7 +60,7 @@ public sealed class LinuxLimitsTests : IDisposable
         Lowest().Bytes.ShouldBe(7000);
     }
 
-    private MemoryLeft Lowest() => new LinuxLimits(_root).Lowest();
+    private AvailableMemory Lowest() => new LinuxMemoryLimitReader(_root).ReadAvailableMemory();
 
     private void Write(string path, string text)
     {

@@ -20,7 +20,7 @@ public sealed class EntryShapeTests
     {
         var options = new WriteOptions(1, (uint)flags, expires, idle);
 
-        EntryShape.Of(key, value, in options, _classes).PayloadOffset.ShouldBe(head);
+        EntryShape.Create(key, value, in options, _classes).PayloadOffset.ShouldBe(head);
     }
 
     [Theory]
@@ -35,15 +35,15 @@ public sealed class EntryShapeTests
     {
         for (int value = length; value < Math.Min(length + 20_000, StoreOptions.MaxValueBytesLimit + 1); value += 97)
         {
-            var shape = EntryShape.Of(30, value, new WriteOptions(1, 1, 1, 1), _classes);
-            SlotPlan plan = shape.Spread(_classes);
+            var shape = EntryShape.Create(30, value, new WriteOptions(1, 1, 1, 1), _classes);
+            BlockPlan plan = shape.PlanBlocks(_classes);
 
-            long held = plan.Inline
-                + (long)plan.Quarters * EntryShape.QuarterPieceData(_classes)
-                + (long)plan.Pages * EntryShape.FullPieceData(_classes);
+            long held = plan.InlineBytes
+                + (long)plan.QuarterSegments * EntryShape.GetQuarterSegmentCapacity(_classes)
+                + (long)plan.FullSegments * EntryShape.GetFullSegmentCapacity(_classes);
             held.ShouldBe(shape.PayloadLength);
-            (shape.PayloadOffset + plan.Inline).ShouldBeLessThanOrEqualTo(_classes.SlotBytes(plan.SizeClass));
-            plan.Bytes(_classes).ShouldBeLessThanOrEqualTo(100 + (long)(shape.PayloadLength * 1.07));
+            (shape.PayloadOffset + plan.InlineBytes).ShouldBeLessThanOrEqualTo(_classes.GetBlockBytes(plan.SizeClass));
+            plan.GetTotalBytes(_classes).ShouldBeLessThanOrEqualTo(100 + (long)(shape.PayloadLength * 1.07));
         }
     }
 
@@ -52,11 +52,11 @@ public sealed class EntryShapeTests
     {
         for (int state = 0; state <= EntryLayout.StateMask; state++)
         {
-            int sum = EntryLayout.Rest
-                + ((state & EntryLayout.Long) != 0 ? EntryLayout.LongBytes : 0)
-                + ((state & EntryLayout.Times) != 0 ? EntryLayout.TimesBytes : 0)
-                + ((state & EntryLayout.Idle) != 0 ? EntryLayout.IdleBytes : 0)
-                + ((state & EntryLayout.Flags) != 0 ? EntryLayout.FlagsBytes : 0);
+            int sum = EntryLayout.SectionsOffset
+                + ((state & EntryLayout.ExtendedSection) != 0 ? EntryLayout.ExtendedBytes : 0)
+                + ((state & EntryLayout.TimerSection) != 0 ? EntryLayout.TimerBytes : 0)
+                + ((state & EntryLayout.IdleSection) != 0 ? EntryLayout.IdleBytes : 0)
+                + ((state & EntryLayout.FlagsSection) != 0 ? EntryLayout.FlagsBytes : 0);
             EntryLayout.PayloadOffsets[state].ShouldBe((byte)sum);
         }
     }

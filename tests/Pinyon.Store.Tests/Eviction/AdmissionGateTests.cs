@@ -10,44 +10,44 @@ public sealed class AdmissionGateTests
     [InlineData(3, 2)]
     public void Hold_CandidateRequestedMoreOften_IsAdmittedByBothGates(int candidate, int victim)
     {
-        new AdmissionGate(isStrict: false).Hold(candidate, victim).ShouldBe(Contest.Admit);
-        new AdmissionGate(isStrict: true).Hold(candidate, victim).ShouldBe(Contest.Admit);
+        new AdmissionPolicy(isStrict: false).Decide(candidate, victim).ShouldBe(AdmissionDecision.Admit);
+        new AdmissionPolicy(isStrict: true).Decide(candidate, victim).ShouldBe(AdmissionDecision.Admit);
     }
 
     [Fact]
     public void Hold_ThreeTimesEach_IsAdmittedByTheLenientGateOnly()
     {
-        new AdmissionGate(isStrict: false).Hold(3, 3).ShouldBe(Contest.Admit);
-        new AdmissionGate(isStrict: true).Hold(3, 3).ShouldNotBe(Contest.Admit);
+        new AdmissionPolicy(isStrict: false).Decide(3, 3).ShouldBe(AdmissionDecision.Admit);
+        new AdmissionPolicy(isStrict: true).Decide(3, 3).ShouldNotBe(AdmissionDecision.Admit);
     }
 
     [Fact]
     public void Hold_StrictAndKnownCandidatesLose_AgesTheVictimEverySecondTime()
     {
-        var gate = new AdmissionGate(isStrict: true);
+        var gate = new AdmissionPolicy(isStrict: true);
 
-        Contest[] contests = [.. Enumerable.Range(0, 6).Select(_ => gate.Hold(3, 3))];
+        AdmissionDecision[] contests = [.. Enumerable.Range(0, 6).Select(_ => gate.Decide(3, 3))];
 
         contests.ShouldBe(
         [
-            Contest.Reject, Contest.RejectAndAge, Contest.Reject, Contest.RejectAndAge, Contest.Reject,
-            Contest.RejectAndAge,
+            AdmissionDecision.Reject, AdmissionDecision.RejectAndAge, AdmissionDecision.Reject, AdmissionDecision.RejectAndAge, AdmissionDecision.Reject,
+            AdmissionDecision.RejectAndAge,
         ]);
     }
 
     [Fact]
     public void Hold_StrictAndCandidatesOfAScan_NeverAgesTheVictim()
     {
-        var gate = new AdmissionGate(isStrict: true);
+        var gate = new AdmissionPolicy(isStrict: true);
 
-        Enumerable.Range(0, 100).ShouldAllBe(_ => gate.Hold(1, 1) == Contest.Reject);
+        Enumerable.Range(0, 100).ShouldAllBe(_ => gate.Decide(1, 1) == AdmissionDecision.Reject);
     }
 
     [Fact]
     public void Hold_LenientAndCandidateLoses_NeverAgesTheVictim()
     {
-        var gate = new AdmissionGate(isStrict: false);
+        var gate = new AdmissionPolicy(isStrict: false);
 
-        Enumerable.Range(0, 100).ShouldAllBe(_ => gate.Hold(2, 2) == Contest.Reject);
+        Enumerable.Range(0, 100).ShouldAllBe(_ => gate.Decide(2, 2) == AdmissionDecision.Reject);
     }
 }

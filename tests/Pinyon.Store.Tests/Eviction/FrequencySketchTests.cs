@@ -12,7 +12,7 @@ public sealed class FrequencySketchTests
         var sketch = new FrequencySketch(10_000, EntriesPerBlock);
         for (uint key = 1; key <= 100; key++)
         {
-            for (uint times = 0; times < key % 6; times++) sketch.Count(Print(key));
+            for (uint times = 0; times < key % 6; times++) sketch.Increment(Print(key));
         }
 
         for (uint key = 1; key <= 100; key++)
@@ -27,11 +27,11 @@ public sealed class FrequencySketchTests
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
         for (uint key = 0; key < 60; key++)
         {
-            for (uint times = 0; times < key % 4; times++) sketch.Count(Print(key));
+            for (uint times = 0; times < key % 4; times++) sketch.Increment(Print(key));
         }
 
         long before = sketch.Bytes;
-        for (int entries = 1_000; entries <= 4_000; entries += 50) sketch.Fit(entries);
+        for (int entries = 1_000; entries <= 4_000; entries += 50) sketch.EnsureCapacity(entries);
 
         sketch.Bytes.ShouldBeGreaterThan(3 * before);
         for (uint key = 0; key < 60; key++)
@@ -44,12 +44,12 @@ public sealed class FrequencySketchTests
     public void Count_ManyOthersAfterwards_FadesAway()
     {
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
-        for (int times = 0; times < 3; times++) sketch.Count(Print(0));
+        for (int times = 0; times < 3; times++) sketch.Increment(Print(0));
         sketch.Estimate(Print(0)).ShouldBe(3);
         int low = 3;
         for (uint key = 1; key < 100_000; key++)
         {
-            sketch.Count(Print(key));
+            sketch.Increment(Print(key));
             low = Math.Min(low, sketch.Estimate(Print(0)));
         }
 
@@ -60,8 +60,8 @@ public sealed class FrequencySketchTests
     public void Remember_Times_IsTheLeastItTells()
     {
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
-        for (int times = 1; times <= 3; times++) sketch.Remember(Print((uint)times), times);
-        for (uint key = 1; key <= 3; key++) sketch.Remember(Print(key), 1);
+        for (int times = 1; times <= 3; times++) sketch.RaiseTo(Print((uint)times), times);
+        for (uint key = 1; key <= 3; key++) sketch.RaiseTo(Print(key), 1);
 
         for (uint key = 1; key <= 3; key++) sketch.Estimate(Print(key)).ShouldBe((int)key);
     }
@@ -72,5 +72,5 @@ public sealed class FrequencySketchTests
     public void Bytes_ManyEntries_IsALineForSoMany(int entriesPerBlock, double bytes) =>
         ((double)new FrequencySketch(1_000_000, entriesPerBlock).Bytes / 1_000_000).ShouldBe(bytes, 0.01);
 
-    private static uint Print(uint key) => FrequencySketch.Print((key + 1) * 0xD6E8_FEB8_6659_FD93);
+    private static uint Print(uint key) => FrequencySketch.GetFingerprint((key + 1) * 0xD6E8_FEB8_6659_FD93);
 }

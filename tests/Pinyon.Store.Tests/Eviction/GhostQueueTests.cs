@@ -11,8 +11,8 @@ public sealed class GhostQueueTests
     {
         Add(1, 2, 3, 4);
 
-        _ghosts.Take(1).ShouldBeFalse();
-        _ghosts.Take(2).ShouldBeTrue();
+        _ghosts.Remove(1).ShouldBeFalse();
+        _ghosts.Remove(2).ShouldBeTrue();
     }
 
     [Fact]
@@ -20,19 +20,19 @@ public sealed class GhostQueueTests
     {
         Add(1);
 
-        _ghosts.Take(1).ShouldBeTrue();
-        _ghosts.Take(1).ShouldBeFalse();
+        _ghosts.Remove(1).ShouldBeTrue();
+        _ghosts.Remove(1).ShouldBeFalse();
     }
 
     [Fact]
     public void Take_FromTheMiddle_MakesRoomForOne()
     {
         Add(1, 2, 3);
-        _ghosts.Take(2).ShouldBeTrue();
+        _ghosts.Remove(2).ShouldBeTrue();
         Add(4);
 
-        _ghosts.Take(1).ShouldBeTrue();
-        _ghosts.Take(4).ShouldBeTrue();
+        _ghosts.Remove(1).ShouldBeTrue();
+        _ghosts.Remove(4).ShouldBeTrue();
     }
 
     [Fact]
@@ -43,8 +43,8 @@ public sealed class GhostQueueTests
         Add(4, 5, 6);
 
         _ghosts.Count.ShouldBe(5);
-        _ghosts.Take(1).ShouldBeFalse();
-        _ghosts.Take(2).ShouldBeTrue();
+        _ghosts.Remove(1).ShouldBeFalse();
+        _ghosts.Remove(2).ShouldBeTrue();
     }
 
     [Fact]
@@ -53,8 +53,8 @@ public sealed class GhostQueueTests
         Add(1, 2, 3);
         _ghosts.Resize(1);
 
-        _ghosts.Take(2).ShouldBeFalse();
-        _ghosts.Take(3).ShouldBeTrue();
+        _ghosts.Remove(2).ShouldBeFalse();
+        _ghosts.Remove(3).ShouldBeTrue();
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class GhostQueueTests
             ulong hash = (ulong)random.Next(1, 1500) * 0x9E37_79B9_7F4A_7C15;
             if (random.Next(3) == 0)
             {
-                ghosts.Take(hash).ShouldBe(model.Remove(hash), $"seed {Seed}, step {i}");
+                ghosts.Remove(hash).ShouldBe(model.Remove(hash), $"seed {Seed}, step {i}");
             }
             else
             {

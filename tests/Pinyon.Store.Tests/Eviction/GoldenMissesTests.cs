@@ -120,7 +120,7 @@ public sealed class GoldenMissesTests
         ((double)(lru - misses) / (lru - optimum)).ShouldBeGreaterThan(share);
     }
 
-    private static int Misses(string trace, int size, Func<PolicyEntries, IEvictionPolicy> make)
+    private static int Misses(string trace, int size, Func<PolicyEntryAccessor, IEvictionPolicy> make)
     {
         Trace requests = TraceFolder.Trace(trace);
         using var cache = new PolicyCache(size, requests.Unique, seed: 0, make);
@@ -131,7 +131,7 @@ public sealed class GoldenMissesTests
         }
 
         List<string> faults = [];
-        cache.Policy.Check(faults).Count.ShouldBeLessThanOrEqualTo(size);
+        cache.Policy.CheckConsistency(faults).Count.ShouldBeLessThanOrEqualTo(size);
         faults.ShouldBeEmpty();
         return misses;
     }

@@ -7,12 +7,12 @@ public sealed class KeySampleTests
     [Fact]
     public void Fit_CacheNoLargerThanTheMiniature_SamplesEveryKey()
     {
-        KeySample sample = new();
+        KeySampler sample = new();
 
-        sample.Fit(1000, 1000);
+        sample.AdjustRate(1000, 1000);
 
-        Prints(1000).ShouldAllBe(print => sample.Has(print));
-        sample.Scaled(1000).ShouldBe(1000);
+        Prints(1000).ShouldAllBe(print => sample.IsSampled(print));
+        sample.ScaleCapacity(1000).ShouldBe(1000);
     }
 
     [Theory]
@@ -22,38 +22,38 @@ public sealed class KeySampleTests
     [InlineData(4_000_000, 896)]
     public void Fit_LargerCache_SamplesAboutAsManyAsTheMiniatureHolds(int entries, int most)
     {
-        KeySample sample = new();
-        sample.Fit(entries, most);
+        KeySampler sample = new();
+        sample.AdjustRate(entries, most);
 
-        int sampled = Prints(entries).Count(sample.Has);
+        int sampled = Prints(entries).Count(sample.IsSampled);
 
-        sample.Scaled(entries).ShouldBeInRange(most * 3 / 4, most, "an edge of four in each octave");
-        sampled.ShouldBeInRange((int)(sample.Scaled(entries) * 0.8), (int)(sample.Scaled(entries) * 1.2));
+        sample.ScaleCapacity(entries).ShouldBeInRange(most * 3 / 4, most, "an edge of four in each octave");
+        sampled.ShouldBeInRange((int)(sample.ScaleCapacity(entries) * 0.8), (int)(sample.ScaleCapacity(entries) * 1.2));
     }
 
     [Fact]
     public void Scaled_EntriesCameAndWent_IsTheSampledPartOfThoseThere()
     {
-        KeySample sample = new();
-        sample.Fit(2000, 300);
-        foreach (uint print in Prints(3000)) sample.Enter(print);
-        foreach (uint print in Prints(1000)) sample.Leave(print);
+        KeySampler sample = new();
+        sample.AdjustRate(2000, 300);
+        foreach (uint print in Prints(3000)) sample.OnAdded(print);
+        foreach (uint print in Prints(1000)) sample.OnRemoved(print);
 
-        int sampled = Prints(3000).Skip(1000).Count(sample.Has);
+        int sampled = Prints(3000).Skip(1000).Count(sample.IsSampled);
 
-        sample.Scaled(2000).ShouldBe(sampled);
+        sample.ScaleCapacity(2000).ShouldBe(sampled);
     }
 
     [Fact]
     public void Fit_OtherRoom_CountsThoseThereByTheNewThreshold()
     {
-        KeySample sample = new();
-        sample.Fit(1000, 1000);
-        foreach (uint print in Prints(10_000)) sample.Enter(print);
+        KeySampler sample = new();
+        sample.AdjustRate(1000, 1000);
+        foreach (uint print in Prints(10_000)) sample.OnAdded(print);
 
-        sample.Fit(10_000, 500);
+        sample.AdjustRate(10_000, 500);
 
-        sample.Scaled(10_000).ShouldBe(Prints(10_000).Count(sample.Has));
+        sample.ScaleCapacity(10_000).ShouldBe(Prints(10_000).Count(sample.IsSampled));
     }
 
     [Fact]
@@ -63,16 +63,16 @@ public sealed class KeySampleTests
         const int Loop = 1030;
         for (uint seed = 0; seed < 50; seed++)
         {
-            KeySample sample = new();
-            sample.Fit(1000, 500);
+            KeySampler sample = new();
+            sample.AdjustRate(1000, 500);
             uint[] loop = [.. Enumerable.Range(0, Loop).Select(key => Print((uint)key + (seed * 100_000)))];
-            foreach (uint print in loop.Take(1000)) sample.Enter(print);
+            foreach (uint print in loop.Take(1000)) sample.OnAdded(print);
 
-            sample.Scaled(1000).ShouldBeLessThan(loop.Count(sample.Has), $"seed {seed}");
+            sample.ScaleCapacity(1000).ShouldBeLessThan(loop.Count(sample.IsSampled), $"seed {seed}");
         }
     }
 
     private static IEnumerable<uint> Prints(int count) => Enumerable.Range(0, count).Select(key => Print((uint)key));
 
-    private static uint Print(uint key) => FrequencySketch.Print((key + 1) * 0xD6E8_FEB8_6659_FD93);
+    private static uint Print(uint key) => FrequencySketch.GetFingerprint((key + 1) * 0xD6E8_FEB8_6659_FD93);
 }

@@ -121,7 +121,7 @@ public sealed class LruTests : IDisposable
     {
         string value = new('v', length);
         foreach (char key in keys) store.Put(key.ToString(), value).Status.ShouldBe(WriteStatus.Stored);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     private static string Held(EntryStore store) =>

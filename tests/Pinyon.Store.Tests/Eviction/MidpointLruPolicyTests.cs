@@ -43,10 +43,10 @@ public sealed class MidpointLruPolicyTests : IDisposable
         var settings = new MidpointSettings { PromotionMilliseconds = 0, MovesWhileFilling = true };
         var policy = new MidpointLruPolicy(_entries.Entries, Room, Room, settings);
         for (int number = 1; number <= 3; number++) policy.Add(_entries.Write(number, 0, 1), 0, _now);
-        policy.Hit(FakeEntries.Reference(1), 0, _now);
+        policy.RecordHit(FakeEntries.Reference(1), 0, _now);
 
         policy.MadeYoung.ShouldBe(1);
-        policy.Check([]).First().ShouldBe(FakeEntries.Reference(1));
+        policy.CheckConsistency([]).First().ShouldBe(FakeEntries.Reference(1));
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
         Hit(kept);
         Add(Room + 2, 150);
 
-        _policy.Check([]).ShouldContain(FakeEntries.Reference(kept));
+        _policy.CheckConsistency([]).ShouldContain(FakeEntries.Reference(kept));
     }
 
     [Fact]
@@ -127,22 +127,22 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [InlineData(95, 1000, 949)]
     [InlineData(50, 1000, 500)]
     public void OldOf_Percent_IsTheNearestPartOf1024(int percent, int entries, int old) =>
-        new MidpointSettings { OldPercent = percent }.OldOf(entries).ShouldBe(old);
+        new MidpointSettings { OldPercent = percent }.GetTargetOldCount(entries).ShouldBe(old);
 
     private void Add(int first, int last)
     {
         for (int number = first; number <= last; number++)
         {
             _policy.Add(_entries.Write(number, (ulong)number, 1), (ulong)number, _now);
-            if (_policy.Charged > Room) _policy.Evict(_now);
+            if (_policy.TotalCharge > Room) _policy.Evict(_now);
         }
     }
 
     // The old one that came last: the one after it went over to the young part, to keep the midpoint where it is.
     private static int LastIn() => Room - 1;
 
-    private void Hit(int number) => _policy.Hit(FakeEntries.Reference(number), (ulong)number, _now);
+    private void Hit(int number) => _policy.RecordHit(FakeEntries.Reference(number), (ulong)number, _now);
 
     // The check walks from front to back, so what it has seen tells the order.
-    private string Order() => string.Join(' ', _policy.Check([]).Select(FakeEntries.Number));
+    private string Order() => string.Join(' ', _policy.CheckConsistency([]).Select(FakeEntries.Number));
 }

@@ -7,7 +7,7 @@ internal static class PolicyMaker
 {
     public static TheoryData<string> Names => [.. EvictionPolicies.Names];
 
-    public static IEvictionPolicy Make(string name, PolicyEntries entries, long capacity, long expectedEntries)
+    public static IEvictionPolicy Make(string name, PolicyEntryAccessor entries, long capacity, long expectedEntries)
     {
         EvictionPolicies.TryParse(name, out EvictionPolicyKind kind).ShouldBeTrue(name);
         return EvictionPolicies.Create(kind, entries, capacity, expectedEntries);

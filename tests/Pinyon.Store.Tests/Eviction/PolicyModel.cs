@@ -19,19 +19,19 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
         int number = random.Next(1, slots + 1);
         if (!_charges.ContainsKey(number)) Add(number, now);
         else Touch(number, now);
-        while (policy.Charged > policy.Capacity) Evict(now);
+        while (policy.TotalCharge > policy.Capacity) Evict(now);
     }
 
     /// <summary>The faults found, as sentences.</summary>
     public List<string> Faults()
     {
         List<string> faults = [];
-        IReadOnlyCollection<uint> held = policy.Check(faults);
+        IReadOnlyCollection<uint> held = policy.CheckConsistency(faults);
         IEnumerable<uint> expected = _charges.Keys.Order().Select(FakeEntries.Reference);
         if (!held.Order().SequenceEqual(expected)) faults.Add("holds others");
         if (held.Any(entry => entries.Entries.GetBits(entry) >= BitsLimit)) faults.Add("uses more than four bits");
         int charged = _charges.Values.Sum();
-        if (policy.Charged != charged) faults.Add($"charges {policy.Charged}, not {charged}");
+        if (policy.TotalCharge != charged) faults.Add($"charges {policy.TotalCharge}, not {charged}");
         return faults;
     }
 
@@ -39,7 +39,7 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
     {
         ulong hash = (ulong)random.NextInt64();
         int charge = random.Next(1, mostCharge + 1);
-        policy.Miss(hash);
+        policy.RecordMiss(hash);
         policy.Add(entries.Write(number, hash, charge), hash, now);
         _charges[number] = charge;
         _hashes[number] = hash;
@@ -68,7 +68,7 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
                 policy.Capacity = Math.Max(policy.Capacity, 1);
                 break;
             default:
-                policy.Hit(entry, _hashes[number], now);
+                policy.RecordHit(entry, _hashes[number], now);
                 break;
         }
     }

@@ -43,7 +43,7 @@ public sealed class PolicyModelTests
         victims.Distinct().Count().ShouldBe(100);
         victims.ShouldNotContain(0u);
         policy.Evict(0).ShouldBe(0u);
-        policy.Charged.ShouldBe(0);
+        policy.TotalCharge.ShouldBe(0);
     }
 
     private static void Run(string name, long capacity, int mostCharge, int seed)

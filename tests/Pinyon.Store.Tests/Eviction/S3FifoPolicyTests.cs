@@ -61,7 +61,7 @@ public sealed class S3FifoPolicyTests : IDisposable
 
     private void Write(int number, int key) => _policy.Add(_entries.Write(number, Hash(key), 1), Hash(key), 0);
 
-    private void Hit(int number) => _policy.Hit(FakeEntries.Reference(number), Hash(number), 0);
+    private void Hit(int number) => _policy.RecordHit(FakeEntries.Reference(number), Hash(number), 0);
 
     private int Evict() => FakeEntries.Number(_policy.Evict(0));
 

@@ -39,7 +39,7 @@ public sealed class WTinyLfuPolicyTests
             cache.Ask(key - 400, key);
         }
 
-        ((WTinyLfuPolicy)cache.Policy).WindowShare.ShouldBeGreaterThan(0.65);
+        ((WTinyLfuPolicy)cache.Policy).WindowFraction.ShouldBeGreaterThan(0.65);
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class WTinyLfuPolicyTests
         }
 
         var policy = (WTinyLfuPolicy)cache.Policy;
-        policy.WindowShare.ShouldBe(0.005, 0.001);
+        policy.WindowFraction.ShouldBe(0.005, 0.001);
         policy.IsStrict.ShouldBeTrue();
         hits.ShouldBeGreaterThan(200_000 * 46 / 100, "half would be the optimum; LRU has none");
     }
@@ -129,11 +129,11 @@ public sealed class WTinyLfuPolicyTests
             policy.Add(entries.Write(number, (ulong)number, 1), (ulong)number, 0);
         }
 
-        uint[] before = [.. policy.Check([])];
+        uint[] before = [.. policy.CheckConsistency([])];
 
-        policy.Hit(FakeEntries.Reference(1), 1, 0);
+        policy.RecordHit(FakeEntries.Reference(1), 1, 0);
 
-        policy.Check([]).ShouldBe(before);
+        policy.CheckConsistency([]).ShouldBe(before);
         entries.Entries.GetBits(FakeEntries.Reference(1)).ShouldBe(2, "in the window, requested twice");
     }
 

@@ -13,5 +13,5 @@ public sealed class ExpiryTests
     [InlineData(0, long.MaxValue, 5, long.MaxValue)]
     [InlineData(9, long.MaxValue, 5, 9)]
     public void Of_BothTimes_IsTheEarlierEnd(long expiresAt, long idle, long now, long expected) =>
-        Expiry.Of(expiresAt, idle, now).ShouldBe(expected);
+        Expiry.Compute(expiresAt, idle, now).ShouldBe(expected);
 }

@@ -21,7 +21,7 @@ public sealed class TimerWheelTests
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(end);
-        wheel.Arm(entry);
+        wheel.Schedule(entry);
 
         Fire(wheel, end - 1).ShouldBeEmpty();
         Fire(wheel, end).ShouldBe([entry]);
@@ -33,10 +33,10 @@ public sealed class TimerWheelTests
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(10);
-        wheel.Arm(entry);
-        wheel.Disarm(entry);
-        _entries.Memory.EndsAt(entry) = Expiry.Never;
-        wheel.Arm(entry);
+        wheel.Schedule(entry);
+        wheel.Unschedule(entry);
+        _entries.Memory.ExpirationTime(entry) = Expiry.Never;
+        wheel.Schedule(entry);
 
         Fire(wheel, long.MaxValue).ShouldBeEmpty();
     }
@@ -47,7 +47,7 @@ public sealed class TimerWheelTests
         var wheel = new TimerWheel(_entries.Memory);
         Fire(wheel, 1000);
         uint entry = EndingAt(3);
-        wheel.Arm(entry);
+        wheel.Schedule(entry);
 
         Fire(wheel, 999).ShouldBeEmpty();
         Fire(wheel, 1000).ShouldBe([entry]);
@@ -58,10 +58,10 @@ public sealed class TimerWheelTests
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint[] entries = [EndingAt(70), EndingAt(71), EndingAt(72)];
-        foreach (uint entry in entries) wheel.Arm(entry);
+        foreach (uint entry in entries) wheel.Schedule(entry);
 
-        wheel.Disarm(entries[1]);
-        wheel.Disarm(entries[1]);
+        wheel.Unschedule(entries[1]);
+        wheel.Unschedule(entries[1]);
 
         Fire(wheel, 100).ShouldBe([entries[0], entries[2]], ignoreOrder: true);
     }
@@ -80,17 +80,17 @@ public sealed class TimerWheelTests
             {
                 case < 3:
                     armed.Add(EndingAt(now + 1 + Distance(random)));
-                    wheel.Arm(armed[^1]);
+                    wheel.Schedule(armed[^1]);
                     break;
                 case 3 when armed.Count > 0:
                     uint moved = armed[random.Next(armed.Count)];
-                    wheel.Disarm(moved);
-                    _entries.Memory.EndsAt(moved) = now + 1 + Distance(random);
-                    wheel.Arm(moved);
+                    wheel.Unschedule(moved);
+                    _entries.Memory.ExpirationTime(moved) = now + 1 + Distance(random);
+                    wheel.Schedule(moved);
                     break;
                 case 4 when armed.Count > 0:
                     int index = random.Next(armed.Count);
-                    wheel.Disarm(armed[index]);
+                    wheel.Unschedule(armed[index]);
                     armed.RemoveAt(index);
                     break;
                 default:
@@ -111,7 +111,7 @@ public sealed class TimerWheelTests
 
     private static long Distance(Random random) => random.NextInt64(1L << random.Next(40));
 
-    private long EndOf(uint entry) => _entries.Memory.EndsAt(entry);
+    private long EndOf(uint entry) => _entries.Memory.ExpirationTime(entry);
 
     private uint EndingAt(long end) => _entries.Write("key"u8, default, new WriteOptions(1, ExpiresAt: end));
 

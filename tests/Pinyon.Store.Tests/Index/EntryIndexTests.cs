@@ -53,9 +53,9 @@ public sealed class EntryIndexTests
         {
             Add(index, number);
             if (number < 100_000 || number % 20_000 != 0) continue;
-            int pages = Enumerable.Range(1, IndexGroup.MaxBuckets)
-                .Sum(buckets => _entries.Pages.PagesOf(_entries.Pages.Classes.OfGroup(buckets)));
-            long bytes = (pages - IndexGroup.MaxBuckets) * (long)_entries.Pages.Classes.PageBytes;
+            int pages = Enumerable.Range(1, BucketGroup.MaxBuckets)
+                .Sum(buckets => _entries.Pages.GetPageCount(_entries.Pages.Classes.GetGroupClass(buckets)));
+            long bytes = (pages - BucketGroup.MaxBuckets) * (long)_entries.Pages.Classes.PageBytes;
             ((double)bytes / number).ShouldBeLessThan(7, $"at {number} entries");
         }
     }
@@ -68,7 +68,7 @@ public sealed class EntryIndexTests
     {
         EntryIndex index = NewIndex(shardBits);
         for (int number = 0; number < entries; number++) Add(index, number);
-        uint[] group = new uint[IndexGroup.MaxEntries];
+        uint[] group = new uint[BucketGroup.MaxEntries];
 
         ulong position = 0;
         long met = 0;
@@ -94,23 +94,23 @@ public sealed class EntryIndexTests
             _entries.Free(entry);
         }
 
-        index.TryShrinkToNothing().ShouldBeTrue();
+        index.TryShrinkIfEmpty().ShouldBeTrue();
 
         _entries.Pages.PagesInUse.ShouldBe(1);
-        index.TryShrinkToNothing().ShouldBeFalse();
+        index.TryShrinkIfEmpty().ShouldBeFalse();
         ShouldBeSound(index);
     }
 
     private static uint Find(EntryIndex index, byte[] key) => index.Find(key, new EntryKey(key).Hash);
 
     private EntryIndex NewIndex(int shardBits) =>
-        new(shardBits, _entries.Memory, _entries.Pages, new Reservation(8 << 20));
+        new(shardBits, _entries.Memory, _entries.Pages, new VirtualMemoryRange(8 << 20));
 
     private void ShouldBeSound(EntryIndex index)
     {
         List<string> faults = [];
-        index.Check(faults);
-        _entries.Pages.Check(faults);
+        index.CheckConsistency(faults);
+        _entries.Pages.CheckConsistency(faults);
         faults.ShouldBeEmpty();
     }
 

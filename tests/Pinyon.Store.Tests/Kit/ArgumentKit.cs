@@ -9,7 +9,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 
         Should.Throw<ArgumentException>(() => store.Write(default, "value"u8, default, 0));
         Should.Throw<ArgumentException>(() => store.Remove(default, default, 0));
-        Should.Throw<ArgumentException>(() => store.Expire(default, default, 0));
+        Should.Throw<ArgumentException>(() => store.SetExpiration(default, default, 0));
         Should.Throw<ArgumentException>(() =>
         {
             var sink = new CopySink();
@@ -53,8 +53,8 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 
         Should.Throw<ArgumentOutOfRangeException>(() => store.Write(new EntryKey("key"u8), value, default, 0));
         Should.Throw<ArgumentOutOfRangeException>(
-            () => store.Draft(new EntryKey("key"u8), StoreOptions.MaxValueBytesLimit + 1L, 0, out _));
-        Should.Throw<ArgumentOutOfRangeException>(() => store.Draft(new EntryKey("key"u8), -1, 0, out _));
+            () => store.BeginWrite(new EntryKey("key"u8), StoreOptions.MaxValueBytesLimit + 1L, 0, out _));
+        Should.Throw<ArgumentOutOfRangeException>(() => store.BeginWrite(new EntryKey("key"u8), -1, 0, out _));
 
         store.Get("key").ShouldBe("value");
     }
@@ -67,7 +67,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 
         Should.Throw<ArgumentOutOfRangeException>(
             () => store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt), 10));
-        store.Put("key", "value", new WriteOptions(1, Idle: long.MaxValue), 10).Status.ShouldBe(WriteStatus.Stored);
+        store.Put("key", "value", new WriteOptions(1, TimeToIdle: long.MaxValue), 10).Status.ShouldBe(WriteStatus.Stored);
 
         store.Get("key", long.MaxValue - 1).ShouldBe("value");
     }
@@ -79,8 +79,8 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
         var sink = new ScanList();
 
         Should.Throw<ArgumentOutOfRangeException>(() => store.Get("key", -1));
-        Should.Throw<ArgumentOutOfRangeException>(() => store.Tick(-1, 1));
-        Should.Throw<ArgumentOutOfRangeException>(() => store.Tick(0, -1));
+        Should.Throw<ArgumentOutOfRangeException>(() => store.RemoveExpired(-1, 1));
+        Should.Throw<ArgumentOutOfRangeException>(() => store.RemoveExpired(0, -1));
         Should.Throw<ArgumentOutOfRangeException>(() => store.Scan(0, 1, -1, ref sink));
         Should.Throw<ArgumentOutOfRangeException>(() => store.Scan(0, 0, 0, ref sink));
     }
@@ -96,7 +96,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
         Should.Throw<ObjectDisposedException>(() => store.Get("key"));
         Should.Throw<ObjectDisposedException>(() => store.Put("key", "value"));
         Should.Throw<ObjectDisposedException>(() => store.Delete("key"));
-        Should.Throw<ObjectDisposedException>(() => store.Tick(0, 1));
+        Should.Throw<ObjectDisposedException>(() => store.RemoveExpired(0, 1));
         Should.Throw<ObjectDisposedException>(() => store.ScanAll());
         Should.Throw<ObjectDisposedException>(() => store.Statistics);
     }

@@ -38,7 +38,7 @@ public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)
         held.Keys.ShouldBeUnique();
         held.Seen.Count.ShouldBe((int)statistics.Entries);
         held.Seen.Sum(entry => ChargeOf(KeyLength, entry.Info, Budget)).ShouldBe(statistics.Bytes - empty);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     private static long Run(EntryStore store, Random random, ref long clock, List<string> faults)
@@ -53,7 +53,7 @@ public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)
             number.TryFormat(keyBytes, out _, "D4");
             var key = new EntryKey(keyBytes);
             ulong version = (ulong)random.Next(1, 1 << 20);
-            var options = new WriteOptions(version, Idle: random.Next(3) == 0 ? 50 : 0);
+            var options = new WriteOptions(version, TimeToIdle: random.Next(3) == 0 ? 50 : 0);
             switch (random.Next(16))
             {
                 case < 5: store.Write(key, WitnessValue.Fill(buffer, number, version), in options, now); break;
@@ -62,7 +62,7 @@ public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)
                     if (!ReadsWhole(store, key, number, now, buffer)) faults.Add($"torn: key {number}, step {step}");
                     break;
                 case 13: store.Remove(key, in options, now); break;
-                case 14: store.Tick(now, 10); break;
+                case 14: store.RemoveExpired(now, 10); break;
                 default:
                     if (store.Statistics.Bytes > Budget) faults.Add($"over the budget at step {step}");
                     break;

@@ -17,7 +17,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     internal void Condition_EntryInPlace_DecidesEveryOperation(
         Condition when, ulong version, ulong expected, bool holds)
     {
-        var options = new WriteOptions(version, When: when, Expected: expected);
+        var options = new WriteOptions(version, When: when, ExpectedVersion: expected);
         WriteResult refused = new(WriteStatus.ConditionFailed, 5);
         WriteResult stored = new(WriteStatus.Stored, version);
 
@@ -69,7 +69,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(Condition.IfNewer, true)]
     internal void Condition_NoEntryOrAnExpiredOne_IsTheSame(Condition when, bool mayWrite)
     {
-        var options = new WriteOptions(1, When: when, Expected: 5);
+        var options = new WriteOptions(1, When: when, ExpectedVersion: 5);
         WriteResult written = mayWrite ? new(WriteStatus.Stored, 1) : new(WriteStatus.ConditionFailed, 0);
         WriteResult absent = new(WriteStatus.NotFound, 0);
 
@@ -87,14 +87,14 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         store.Put("n", "0", new WriteOptions(1));
-        var first = new WriteOptions(2, When: Condition.IfVersion, Expected: store.Info("n").Version);
-        var second = new WriteOptions(3, When: Condition.IfVersion, Expected: store.Info("n").Version);
+        var first = new WriteOptions(2, When: Condition.IfVersion, ExpectedVersion: store.Info("n").Version);
+        var second = new WriteOptions(3, When: Condition.IfVersion, ExpectedVersion: store.Info("n").Version);
 
         store.Put("n", "1", first).Status.ShouldBe(WriteStatus.Stored);
         WriteResult lost = store.Put("n", "1", second);
 
         lost.ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 2));
-        store.Put("n", "2", second with { Expected = lost.CurrentVersion }).Status.ShouldBe(WriteStatus.Stored);
+        store.Put("n", "2", second with { ExpectedVersion = lost.CurrentVersion }).Status.ShouldBe(WriteStatus.Stored);
     }
 
     private EntryStore WithVersionFive()

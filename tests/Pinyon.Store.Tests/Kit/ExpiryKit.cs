@@ -17,7 +17,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     public void Read_EntryWrittenAtTen_LivesUntilTheEarlierEnd(long expiresAt, long idle, long now, bool found)
     {
         EntryStore store = Create();
-        store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt, Idle: idle), 10);
+        store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt, TimeToIdle: idle), 10);
 
         store.Get("key", now).ShouldBe(found ? "value" : null);
         store.Statistics.Expired.ShouldBe(found ? 0 : 1);
@@ -27,7 +27,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     public void Read_EntryWithTimeToIdle_BeginsItAgain()
     {
         EntryStore store = Create();
-        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 250, Idle: 100));
+        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 250, TimeToIdle: 100));
 
         store.Get("key", 99).ShouldNotBeNull();
         store.Get("key", 198).ShouldNotBeNull();
@@ -57,11 +57,11 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, Flags: 9, ExpiresAt: 100));
 
-        store.Renew("key", new WriteOptions(2, ExpiresAt: 300, Idle: 150), 50).Status.ShouldBe(WriteStatus.Stored);
+        store.Renew("key", new WriteOptions(2, ExpiresAt: 300, TimeToIdle: 150), 50).Status.ShouldBe(WriteStatus.Stored);
         store.Info("key", 199).ShouldBe(new EntryInfo(5, 2, 9, 300, 150));
 
         store.Renew("key", new WriteOptions(3), 250);
-        store.Tick(Year, int.MaxValue);
+        store.RemoveExpired(Year, int.MaxValue);
         store.Get("key", Year).ShouldBe("value");
 
         store.Renew("key", new WriteOptions(4, ExpiresAt: 1), Year).Status.ShouldBe(WriteStatus.Stored);
@@ -72,19 +72,19 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     public void Expire_MarkedEntry_StaysMarkedUntilItIsWrittenAgain()
     {
         EntryStore store = Create();
-        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 100) { Mark = true });
+        store.Put("key", "value", new WriteOptions(1, ExpiresAt: 100) { IsMarked = true });
 
         store.Renew("key", new WriteOptions(2, ExpiresAt: 200));
-        store.Info("key").ShouldBe(new EntryInfo(5, 2, 0, 200, 0) { Mark = true });
-        store.Renew("key", new WriteOptions(3, Idle: 50));
-        store.Info("key").ShouldBe(new EntryInfo(5, 3, 0, 0, 50) { Mark = true });
+        store.Info("key").ShouldBe(new EntryInfo(5, 2, 0, 200, 0) { IsMarked = true });
+        store.Renew("key", new WriteOptions(3, TimeToIdle: 50));
+        store.Info("key").ShouldBe(new EntryInfo(5, 3, 0, 0, 50) { IsMarked = true });
         store.Renew("key", new WriteOptions(4));
-        store.Info("key").ShouldBe(new EntryInfo(5, 4, 0, 0, 0) { Mark = true });
+        store.Info("key").ShouldBe(new EntryInfo(5, 4, 0, 0, 0) { IsMarked = true });
 
         store.Put("key", "value", new WriteOptions(5));
-        store.Info("key").Mark.ShouldBeFalse();
-        store.Renew("key", new WriteOptions(6) { Mark = true });
-        store.Info("key").Mark.ShouldBeFalse();
+        store.Info("key").IsMarked.ShouldBeFalse();
+        store.Renew("key", new WriteOptions(6) { IsMarked = true });
+        store.Info("key").IsMarked.ShouldBeFalse();
     }
 
     [Fact]
@@ -106,10 +106,10 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", "value", new WriteOptions(1, ExpiresAt: 1 + i * i));
         store.Put("stays", "value");
 
-        store.Tick(500 * 500, int.MaxValue);
+        store.RemoveExpired(500 * 500, int.MaxValue);
         store.Statistics.Entries.ShouldBe(1 + 500);
 
-        store.Tick(Year, int.MaxValue);
+        store.RemoveExpired(Year, int.MaxValue);
         store.Statistics.Entries.ShouldBe(1);
         store.Statistics.Expired.ShouldBe(1000);
         store.Statistics.Misses.ShouldBe(0);
@@ -123,10 +123,10 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create();
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", "value", new WriteOptions(1, ExpiresAt: 1000 + i));
 
-        store.Tick(Year, 0).ShouldBe(0);
-        store.Tick(Year, 7).ShouldBe(7);
+        store.RemoveExpired(Year, 0).ShouldBe(0);
+        store.RemoveExpired(Year, 7).ShouldBe(7);
         store.Statistics.Expired.ShouldBeInRange(0, 7);
-        while (store.Tick(Year, 7) == 7) store.Statistics.Entries.ShouldBeGreaterThanOrEqualTo(0);
+        while (store.RemoveExpired(Year, 7) == 7) store.Statistics.Entries.ShouldBeGreaterThanOrEqualTo(0);
 
         store.Statistics.Entries.ShouldBe(0);
     }
@@ -135,16 +135,16 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     public void Tick_EntryTouchedMeanwhile_StaysUntilItIsIdle()
     {
         EntryStore store = Create();
-        store.Put("key", "value", new WriteOptions(1, Idle: 100));
+        store.Put("key", "value", new WriteOptions(1, TimeToIdle: 100));
         for (long now = 90; now <= 900; now += 90)
         {
             store.Get("key", now).ShouldBe("value");
-            store.Tick(now, int.MaxValue);
+            store.RemoveExpired(now, int.MaxValue);
         }
 
-        store.Tick(999, int.MaxValue);
+        store.RemoveExpired(999, int.MaxValue);
         store.Statistics.Entries.ShouldBe(1);
-        store.Tick(1000, int.MaxValue);
+        store.RemoveExpired(1000, int.MaxValue);
         store.Statistics.Entries.ShouldBe(0);
     }
 
@@ -153,10 +153,10 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: Year));
-        store.Tick(5, int.MaxValue);
+        store.RemoveExpired(5, int.MaxValue);
         store.Renew("key", new WriteOptions(2, ExpiresAt: 100), 5);
 
-        store.Tick(100, int.MaxValue);
+        store.RemoveExpired(100, int.MaxValue);
 
         store.Statistics.Expired.ShouldBe(1);
     }

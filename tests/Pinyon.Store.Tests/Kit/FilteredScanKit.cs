@@ -36,7 +36,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create();
         int[] lengths = [1, 255, 256, 5000, 20_000, EntryKey.MaxLength];
         foreach (int length in lengths) store.Put(new string('k', length), new string('v', length));
-        store.Put("long", new string('v', ScannedEntry.MaxCopiedValue + 1));
+        store.Put("long", new string('v', ScannedEntry.MaxCopiedValueBytes + 1));
         var seen = new Seen();
         var filter = new Whole();
 
@@ -79,7 +79,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 
         stop.Cancel();
         writer.Join();
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -140,7 +140,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     [StructLayout(LayoutKind.Auto)]
     private readonly struct ByVersion(ulong first, ulong second) : IEntryFilter
     {
-        public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
+        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             (info.Version >= first ? 1u : 0) | (info.Version >= second ? 2u : 0);
     }
 
@@ -149,7 +149,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     {
         public int Torn { get; private set; }
 
-        public uint Readers(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
+        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             if (!IsWhole(key)) Torn++;
             return 1;
@@ -165,7 +165,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         public void Visit(scoped in ScannedEntry entry)
         {
             string key = Encoding.UTF8.GetString(entry.Key);
-            Readers[key] = entry.Readers;
+            Readers[key] = entry.ConsumerMask;
             if (entry.TryReadValue(out ReadOnlySpan<byte> value, out _)) Values[key] = Encoding.UTF8.GetString(value);
         }
     }

@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 /// <summary>Reads as many bytes as its buffer takes.</summary>
 internal struct FirstBytesSink(byte[] buffer) : IEntrySink
 {
-    public static bool TakesFirstBytes => true;
+    public static bool AllowsTruncation => true;
 
     public readonly byte[] Buffer => buffer;
 

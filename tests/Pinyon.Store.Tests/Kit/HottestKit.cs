@@ -16,10 +16,10 @@ public abstract class HottestKit(StoreSetup setup) : StoreKit(setup)
             for (int i = 0; i < 1000; i++) store.Get($"key-{i}", second * 1000);
             for (int i = 0; i < 800; i++) store.Get("key-7", second * 1000);
             for (int i = 0; i < 400; i++) store.Get("key-70", second * 1000);
-            store.Tick(second * 1000, 1000);
+            store.RemoveExpired(second * 1000, 1000);
         }
 
-        IReadOnlyList<HotKey> hottest = store.Hottest(2, 60_000);
+        IReadOnlyList<HotKey> hottest = store.GetHotKeys(2, 60_000);
 
         hottest.Select(hot => Encoding.UTF8.GetString(hot.Key.Span)).ShouldBe(["key-7", "key-70"]);
         hottest[0].ReadsPerSecond.ShouldBe(801, tolerance: 240);
@@ -34,6 +34,6 @@ public abstract class HottestKit(StoreSetup setup) : StoreKit(setup)
         for (int i = 0; i < 1000; i++) store.Get("key", 1);
         store.Remove(new EntryKey("key"u8), new WriteOptions(2), now: 1);
 
-        store.Hottest(10, 1).ShouldBeEmpty();
+        store.GetHotKeys(10, 1).ShouldBeEmpty();
     }
 }

@@ -16,24 +16,24 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         byte[] value = BytesOf(length);
-        using EntryDraft draft = Begin(store, "key", length);
+        using UncommittedEntry draft = Begin(store, "key", length);
         foreach (byte[] part in value.Chunk(7777)) draft.Append(part);
 
         store.Get("key").ShouldBeNull();
         store.ScanAll().Seen.ShouldBeEmpty();
         store.Statistics.HeldBytes.ShouldBeGreaterThan(length);
-        var options = new WriteOptions(7, 9, ExpiresAt: 800, Idle: 600) { Mark = true };
+        var options = new WriteOptions(7, 9, ExpiresAt: 800, TimeToIdle: 600) { IsMarked = true };
         store.Write(draft, in options, 1).ShouldBe(new WriteResult(WriteStatus.Stored, 7));
 
         var sink = new CopySink();
         store.Read(new EntryKey("key"u8), 1, ref sink).ShouldBe(ReadStatus.Found);
         sink.Value.ShouldBe(value);
-        sink.Info.ShouldBe(new EntryInfo(length, 7, 9, 800, 600) { Mark = true });
+        sink.Info.ShouldBe(new EntryInfo(length, 7, 9, 800, 600) { IsMarked = true });
         using EntryPin pin = Lend(store, "key");
         Join(pin).ShouldBe(value);
         pin.Info.ShouldBe(sink.Info);
         store.Statistics.HeldBytes.ShouldBe(0);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         Publish(store, "key", BytesOf(100_000), new WriteOptions(1));
-        store.Tick(long.MaxValue, int.MaxValue);
+        store.RemoveExpired(long.MaxValue, int.MaxValue);
         store.Info("key").ShouldBe(new EntryInfo(100_000, 1, 0, 0, 0));
 
         store.Renew("key", new WriteOptions(2, ExpiresAt: 500));
@@ -50,7 +50,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         store.Info("key").ShouldBe(new EntryInfo(100_000, 3, 0, 0, 0));
 
         store.Get("key", 500).ShouldNotBeNull();
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         long before = store.Statistics.Bytes;
-        EntryDraft draft = Begin(store, "key", 500_000);
+        UncommittedEntry draft = Begin(store, "key", 500_000);
         draft.Append(BytesOf(400_000));
         Memory<byte> rest = draft.GetMemory();
         store.Statistics.Bytes.ShouldBeGreaterThan(before + 500_000);
@@ -67,7 +67,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         draft.Dispose();
 
         store.Statistics.Bytes.ShouldBe(before);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
         Should.Throw<ObjectDisposedException>(() => rest.Span[0] = 1);
         Should.Throw<ObjectDisposedException>(() => draft.GetMemory());
         Should.Throw<ObjectDisposedException>(() => store.Write(draft, default, 0));
@@ -78,9 +78,9 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create(Budget);
         store.Put("key", "value");
-        List<EntryDraft> drafts = [];
-        while (store.Draft(new EntryKey($"{drafts.Count}".Bytes()), 100_000, 0, out EntryDraft? draft) is var status
-            && status == DraftStatus.Begun)
+        List<UncommittedEntry> drafts = [];
+        while (store.BeginWrite(new EntryKey($"{drafts.Count}".Bytes()), 100_000, 0, out UncommittedEntry? draft) is var status
+            && status == BeginWriteStatus.Started)
         {
             drafts.Add(draft!);
         }
@@ -88,17 +88,17 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         drafts.Count.ShouldBeGreaterThan(1);
         store.Statistics.HeldBytes.ShouldBeLessThanOrEqualTo(Budget / 8);
         store.Get("key").ShouldBe("value");
-        store.Draft(new EntryKey("key"u8), Budget, 0, out _).ShouldBe(DraftStatus.TooLarge);
+        store.BeginWrite(new EntryKey("key"u8), Budget, 0, out _).ShouldBe(BeginWriteStatus.TooLarge);
         drafts.ForEach(draft => draft.Dispose());
         Begin(store, "key", 100_000).Dispose();
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
     public void Write_DraftThatIsNotWholeOrAnotherStores_Throws()
     {
         EntryStore store = Create();
-        using EntryDraft draft = Begin(store, "key", 10);
+        using UncommittedEntry draft = Begin(store, "key", 10);
         draft.Append("123456789"u8);
 
         Should.Throw<ArgumentException>(() => store.Write(draft, default, 0)).Message.ShouldStartWith("1 bytes");
@@ -123,7 +123,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         string old = new('m', 50_000);
         string value = new string('m', 49_999) + letter;
         store.Put("key", old, new WriteOptions(5));
-        using EntryDraft draft = Begin(store, "key", value.Length);
+        using UncommittedEntry draft = Begin(store, "key", value.Length);
         draft.Append(value.Bytes());
 
         store.Write(draft, new WriteOptions(version, When: Condition.IfNewer), 0)
@@ -132,7 +132,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         store.Get("key").ShouldBe(wins ? value : old);
         if (!wins) store.Write(draft, new WriteOptions(7), 0).Status.ShouldBe(WriteStatus.Stored);
         store.Get("key").ShouldBe(value);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
         store.Get("key", 5).ShouldBeNull();
         store.Statistics.Bytes.ShouldBe(empty);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Theory]
@@ -170,7 +170,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         for (int i = 0; i < 3000; i++) store.Put($"key{i}", new string('v', 5000 + i));
 
         (store.Get("evicted") is null).ShouldBeTrue();
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
         store.Statistics.Bytes.ShouldBeLessThanOrEqualTo(Budget);
         store.Statistics.HeldBytes.ShouldBeGreaterThan(3 * length);
         EntryPin[] pins = [removed, replaced, evicted];
@@ -178,8 +178,8 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
         Array.ForEach(pins, pin => pin.Dispose());
         store.Statistics.HeldBytes.ShouldBe(0);
-        store.Check().ShouldBeEmpty();
-        Should.Throw<ObjectDisposedException>(() => removed.Pieces[0].Span[0]);
+        store.CheckConsistency().ShouldBeEmpty();
+        Should.Throw<ObjectDisposedException>(() => removed.Segments[0].Span[0]);
     }
 
     [Fact]
@@ -238,7 +238,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         Publish(store, "key", value, new WriteOptions(7));
         byte[] part = new byte[length];
 
-        store.TryReadPart(new EntryKey("key"u8), 7, start, part, 0).ShouldBeTrue();
+        store.TryReadRange(new EntryKey("key"u8), 7, start, part, 0).ShouldBeTrue();
 
         part.ShouldBe(value[start..(start + length)]);
         store.Statistics.Hits.ShouldBe(0);
@@ -250,10 +250,10 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create(Budget);
         Publish(store, "key", BytesOf(300_000), new WriteOptions(7));
 
-        store.TryReadPart(new EntryKey("key"u8), 6, 0, new byte[10], 0).ShouldBeFalse();
-        store.TryReadPart(new EntryKey("key"u8), 7, 299_991, new byte[10], 0).ShouldBeFalse();
-        store.TryReadPart(new EntryKey("key"u8), 7, long.MaxValue, new byte[10], 0).ShouldBeFalse();
-        store.TryReadPart(new EntryKey("other"u8), 0, 0, new byte[10], 0).ShouldBeFalse();
+        store.TryReadRange(new EntryKey("key"u8), 6, 0, new byte[10], 0).ShouldBeFalse();
+        store.TryReadRange(new EntryKey("key"u8), 7, 299_991, new byte[10], 0).ShouldBeFalse();
+        store.TryReadRange(new EntryKey("key"u8), 7, long.MaxValue, new byte[10], 0).ShouldBeFalse();
+        store.TryReadRange(new EntryKey("other"u8), 0, 0, new byte[10], 0).ShouldBeFalse();
     }
 
     [Fact]
@@ -263,7 +263,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         byte[] value = BytesOf(300_000);
         Publish(store, "key", value, default);
         EntryPin pin = Lend(store, "key");
-        EntryDraft draft = Begin(store, "other", 100_000);
+        UncommittedEntry draft = Begin(store, "other", 100_000);
 
         store.Dispose();
 
@@ -281,17 +281,17 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         return bytes;
     }
 
-    private static byte[] Join(EntryPin pin) => [.. pin.Pieces.SelectMany(piece => piece.ToArray())];
+    private static byte[] Join(EntryPin pin) => [.. pin.Segments.SelectMany(piece => piece.ToArray())];
 
-    private static EntryDraft Begin(EntryStore store, string key, long length)
+    private static UncommittedEntry Begin(EntryStore store, string key, long length)
     {
-        store.Draft(new EntryKey(key.Bytes()), length, 0, out EntryDraft? draft).ShouldBe(DraftStatus.Begun);
+        store.BeginWrite(new EntryKey(key.Bytes()), length, 0, out UncommittedEntry? draft).ShouldBe(BeginWriteStatus.Started);
         return draft!;
     }
 
     private static void Publish(EntryStore store, string key, byte[] value, WriteOptions options, long now = 0)
     {
-        using EntryDraft draft = Begin(store, key, value.Length);
+        using UncommittedEntry draft = Begin(store, key, value.Length);
         draft.Append(value);
         store.Write(draft, in options, now).Status.ShouldBe(WriteStatus.Stored);
     }

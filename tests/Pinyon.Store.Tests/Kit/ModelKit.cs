@@ -25,7 +25,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
                 case < 6: store.Put(key, value, AnyOptions(random, now), now); break;
                 case < 8: store.Get(key, now); break;
                 case 8: store.Delete(key, AnyOptions(random, now), now); break;
-                default: store.Tick(now, random.Next(20)); break;
+                default: store.RemoveExpired(now, random.Next(20)); break;
             }
 
             StoreStatistics statistics = store.Statistics;
@@ -35,7 +35,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
 
             // At time 0 nothing has expired yet, so the scan shows what is held, not only what is alive.
             ScanList held = store.ScanAll(64, now: 0, withTombstones: true);
-            store.Check().ShouldBeEmpty(where);
+            store.CheckConsistency().ShouldBeEmpty(where);
             held.Keys.ShouldBeUnique();
             held.Seen.Count.ShouldBe((int)(statistics.Entries + statistics.Tombstones), where);
             held.Seen.Sum(entry => ChargeOf(entry.Key.Length, entry.Info, Budget))

@@ -20,7 +20,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         string[] keys = [.. Enumerable.Range(0, 3000).Select(i => $"key{i}")];
-        foreach (string key in keys) store.Put(key, key, new WriteOptions(6, Flags: 2, ExpiresAt: 90, Idle: 80));
+        foreach (string key in keys) store.Put(key, key, new WriteOptions(6, Flags: 2, ExpiresAt: 90, TimeToIdle: 80));
 
         ScanList list = store.ScanAll(count);
 

@@ -49,7 +49,7 @@ internal sealed class StoreModel
     {
         if (Find(_entries, key, now) is not { } entry) return new(WriteStatus.NotFound, 0);
         if (Refusal(key, options, now, entry, winsTie: false) is { } refusal) return refusal;
-        WriteOptions kept = options with { Flags = entry.Options.Flags, Mark = entry.Options.Mark };
+        WriteOptions kept = options with { Flags = entry.Options.Flags, IsMarked = entry.Options.IsMarked };
         _entries[key] = new(entry.Value, kept, now);
         return new(WriteStatus.Stored, options.Version);
     }
@@ -65,7 +65,7 @@ internal sealed class StoreModel
         (Condition.Always, _) => true,
         (Condition.IfAbsent, _) => version is null,
         (Condition.IfPresent, _) => version is not null,
-        (Condition.IfVersion, _) => version == options.Expected,
+        (Condition.IfVersion, _) => version == options.ExpectedVersion,
         (_, null) => true,
         (_, var there) when there == options.Version => winsTie,
         (_, var there) => options.Version > there,
@@ -74,7 +74,7 @@ internal sealed class StoreModel
     private WriteResult? Refusal(string key, WriteOptions options, long now, ModelEntry? entry, bool winsTie)
     {
         ulong version = entry?.Options.Version ?? 0;
-        ulong floor = entry is null && Floor >= options.Expected ? Floor : 0;
+        ulong floor = entry is null && Floor >= options.ExpectedVersion ? Floor : 0;
         ulong bar = Math.Max(floor, entry is not null ? 0 : Find(_tombstones, key, now)?.Options.Version ?? 0);
         if (options.When == Condition.IfNewer && bar > 0 && options.Version <= bar)
         {
@@ -102,16 +102,16 @@ internal sealed class StoreModel
         if (options.Version == 0 || options.ExpiresAt <= now) return;
         if (Find(_tombstones, key, now)?.Options is { } there
             && (options.Version, options.ExpiresAt).CompareTo((there.Version, there.ExpiresAt)) <= 0) return;
-        _tombstones[key] = new("", options with { Idle = 0 }, now);
+        _tombstones[key] = new("", options with { TimeToIdle = 0 }, now);
     }
 
     private sealed record ModelEntry(string Value, WriteOptions Options, long TouchedAt)
     {
         public long EndsAt => Math.Min(
             Options.ExpiresAt == 0 ? long.MaxValue : Options.ExpiresAt,
-            Options.Idle == 0 ? long.MaxValue : TouchedAt + Options.Idle);
+            Options.TimeToIdle == 0 ? long.MaxValue : TouchedAt + Options.TimeToIdle);
 
         public EntryInfo Info =>
-            new(Value.Length, Options.Version, Options.Flags, Options.ExpiresAt, Options.Idle) { Mark = Options.Mark };
+            new(Value.Length, Options.Version, Options.Flags, Options.ExpiresAt, Options.TimeToIdle) { IsMarked = Options.IsMarked };
     }
 }

@@ -31,7 +31,7 @@ internal static class StoreTexts
         store.Remove(new EntryKey(key.Bytes()), in options, now);
 
     public static WriteResult Renew(this EntryStore store, string key, WriteOptions options, long now = 0) =>
-        store.Expire(new EntryKey(key.Bytes()), in options, now);
+        store.SetExpiration(new EntryKey(key.Bytes()), in options, now);
 
     /// <summary>A whole scan in steps of <paramref name="count"/>.</summary>
     public static ScanList ScanAll(

@@ -57,12 +57,12 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create();
         store.Delete("key", Removal);
 
-        store.Put("key", "value", new WriteOptions(version, When: when, Expected: 10))
+        store.Put("key", "value", new WriteOptions(version, When: when, ExpectedVersion: 10))
             .ShouldBe(new WriteResult(holds ? WriteStatus.Stored : WriteStatus.ConditionFailed, current));
 
         store.Get("key").ShouldBe(holds ? "value" : null);
         store.Statistics.Tombstones.ShouldBe(holds ? 0 : 1);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         store.Put("one", "value", new WriteOptions(1, When: Condition.IfNewer), End).Status
             .ShouldBe(WriteStatus.Stored);
         store.Delete("one", now: End);
-        store.Tick(End, int.MaxValue);
+        store.RemoveExpired(End, int.MaxValue);
 
         store.Statistics.Tombstones.ShouldBe(0);
         store.Statistics.Bytes.ShouldBe(empty);
@@ -109,7 +109,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         store.Delete("key", Removal);
-        store.RaiseFloor(0, 20);
+        store.RaiseWatermark(0, 20);
 
         store.Delete("key", Removal with { ExpiresAt = 2 * End });
 
@@ -121,12 +121,12 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         store.Put("here", "value", new WriteOptions(3));
-        store.Delete("gone", Removal with { Flags = 7, Idle = 5, Mark = true });
+        store.Delete("gone", Removal with { Flags = 7, TimeToIdle = 5, IsMarked = true });
 
         store.ScanAll(withTombstones: true).Seen.ShouldBe(
             [
                 ("here", new EntryInfo(5, 3, 0, 0, 0)),
-                ("gone", new EntryInfo(0, 10, 7, End, 0) { Mark = true, IsTombstone = true }),
+                ("gone", new EntryInfo(0, 10, 7, End, 0) { IsMarked = true, IsTombstone = true }),
             ],
             ignoreOrder: true);
     }
@@ -141,8 +141,8 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         StoreStatistics s = store.Statistics;
         s.TombstonesDroppedEarly.ShouldBeGreaterThan(0);
         (s.Tombstones + s.TombstonesDroppedEarly).ShouldBe(Count);
-        store.Check().ShouldBeEmpty();
-        ulong floor = store.FloorAt(0);
+        store.CheckConsistency().ShouldBeEmpty();
+        ulong floor = store.GetWatermark(0);
         floor.ShouldBeInRange(1UL, (ulong)Count - 1);
         var newer = new WriteOptions(floor, When: Condition.IfNewer);
         store.Put("other", "value", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, floor));
@@ -161,7 +161,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         store.Statistics.Entries.ShouldBe(100);
         store.Statistics.Tombstones.ShouldBe(0);
         store.Statistics.TombstonesDroppedEarly.ShouldBe(1);
-        store.FloorAt(0).ShouldBe(10UL);
+        store.GetWatermark(0).ShouldBe(10UL);
     }
 
     [Fact]
@@ -179,19 +179,19 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         }
 
         last.ShouldNotBeNull().Length.ShouldBeGreaterThan(1000);
-        store.Check().ShouldBeEmpty();
+        store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
     public void RaiseFloor_LowerThanItIs_ChangesNothing()
     {
         EntryStore store = Create();
-        store.RaiseFloor(0, 7);
-        store.RaiseFloor(0, 5);
+        store.RaiseWatermark(0, 7);
+        store.RaiseWatermark(0, 5);
 
-        store.FloorAt(0).ShouldBe(7UL);
-        Should.Throw<ArgumentOutOfRangeException>(() => store.RaiseFloor(1, 7));
-        Should.Throw<ArgumentOutOfRangeException>(() => store.FloorAt(-1));
+        store.GetWatermark(0).ShouldBe(7UL);
+        Should.Throw<ArgumentOutOfRangeException>(() => store.RaiseWatermark(1, 7));
+        Should.Throw<ArgumentOutOfRangeException>(() => store.GetWatermark(-1));
     }
 
     [Fact]
@@ -199,7 +199,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(5));
-        store.RaiseFloor(0, 7);
+        store.RaiseWatermark(0, 7);
         var newer = new WriteOptions(6, ExpiresAt: End, When: Condition.IfNewer);
 
         store.Get("key").ShouldBe("value");
@@ -215,9 +215,9 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     internal void Write_BelowTheFloor_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
     {
         EntryStore store = Create();
-        store.RaiseFloor(0, 7);
+        store.RaiseWatermark(0, 7);
 
-        store.Put("key", "value", new WriteOptions(5, When: Condition.IfNewer, Expected: known))
+        store.Put("key", "value", new WriteOptions(5, When: Condition.IfNewer, ExpectedVersion: known))
             .Status.ShouldBe(status);
     }
 
@@ -227,16 +227,16 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create(new StoreOptions
         {
             BudgetBytes = Budget,
-            Floors = 3,
-            FloorOf = key => key[0] - 'a',
+            WatermarkCount = 3,
+            WatermarkSelector = key => key[0] - 'a',
         });
         for (int i = 1; i <= 5000; i++) store.Delete($"b{i}", new WriteOptions((ulong)i, ExpiresAt: End));
 
-        store.FloorAt(0).ShouldBe(0UL);
-        store.FloorAt(1).ShouldBeGreaterThan(0UL);
-        store.FloorAt(2).ShouldBe(0UL);
+        store.GetWatermark(0).ShouldBe(0UL);
+        store.GetWatermark(1).ShouldBeGreaterThan(0UL);
+        store.GetWatermark(2).ShouldBe(0UL);
         var newer = new WriteOptions(1, When: Condition.IfNewer);
         store.Put("a", "value", newer).Status.ShouldBe(WriteStatus.Stored);
-        store.Put("b", "value", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, store.FloorAt(1)));
+        store.Put("b", "value", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, store.GetWatermark(1)));
     }
 }

@@ -22,10 +22,10 @@ public sealed class HotKeySketchTests
         {
             int place = Array.BinarySearch(sums, random.NextDouble() * sums[^1]);
             ulong key = (ulong)(place < 0 ? ~place : place) + 1;
-            _sketch.Touch(key * 0x9E3779B97F4A7C15, (uint)key);
+            _sketch.RecordReads(key * 0x9E3779B97F4A7C15, (uint)key);
         }
 
-        _sketch.Top(5).Select(hot => hot.Entry).ShouldBe([1u, 2u, 3u, 4u, 5u], $"seed {seed}");
+        _sketch.GetTop(5).Select(hot => hot.Entry).ShouldBe([1u, 2u, 3u, 4u, 5u], $"seed {seed}");
     }
 
     [Fact]
@@ -35,15 +35,15 @@ public sealed class HotKeySketchTests
         {
             for (int i = 0; i < 500; i++)
             {
-                _sketch.Touch(1, 1);
+                _sketch.RecordReads(1, 1);
             }
 
-            _sketch.Touch(2, 2, reads: 100);
-            _sketch.Fade(second * 1000);
+            _sketch.RecordReads(2, 2, reads: 100);
+            _sketch.Decay(second * 1000);
         }
 
-        _sketch.Top(2)[0].Rate.ShouldBe(500, tolerance: 25);
-        _sketch.Top(2)[1].Rate.ShouldBe(100, tolerance: 5);
+        _sketch.GetTop(2)[0].ReadsPerSecond.ShouldBe(500, tolerance: 25);
+        _sketch.GetTop(2)[1].ReadsPerSecond.ShouldBe(100, tolerance: 5);
     }
 
     [Fact]
@@ -51,16 +51,16 @@ public sealed class HotKeySketchTests
     {
         for (int i = 0; i < 10_000; i++)
         {
-            _sketch.Touch(1, 1);
+            _sketch.RecordReads(1, 1);
         }
 
-        _sketch.Fade(60_000);
+        _sketch.Decay(60_000);
         for (int i = 0; i < 500; i++)
         {
-            _sketch.Touch(2, 2);
+            _sketch.RecordReads(2, 2);
         }
 
-        _sketch.Top(1).ShouldHaveSingleItem().Hash.ShouldBe(2u);
+        _sketch.GetTop(1).ShouldHaveSingleItem().Hash.ShouldBe(2u);
     }
 
     [Fact]
@@ -68,29 +68,29 @@ public sealed class HotKeySketchTests
     {
         for (uint key = 1; key <= 10_000; key++)
         {
-            _sketch.Touch(key, key);
+            _sketch.RecordReads(key, key);
         }
 
-        _sketch.Top(10).Count(hot => hot.Rate > 1).ShouldBe(0);
+        _sketch.GetTop(10).Count(hot => hot.ReadsPerSecond > 1).ShouldBe(0);
     }
 
     [Fact]
     public void Touch_OfAnEntryThatMoved_KnowsItsNewPlace()
     {
-        _sketch.Touch(1, 10);
-        _sketch.Touch(1, 20);
+        _sketch.RecordReads(1, 10);
+        _sketch.RecordReads(1, 20);
 
-        _sketch.Top(1)[0].Entry.ShouldBe(20u);
+        _sketch.GetTop(1)[0].Entry.ShouldBe(20u);
     }
 
     [Fact]
     public void Touch_AllocatesNothing()
     {
-        _sketch.Touch(1, 1);
+        _sketch.RecordReads(1, 1);
         long before = GC.GetAllocatedBytesForCurrentThread();
         for (uint key = 1; key <= 1000; key++)
         {
-            _sketch.Touch(key, key);
+            _sketch.RecordReads(key, key);
         }
 
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBe(0);

@@ -11,18 +11,18 @@ public sealed class SizeClassesTests
     public void OfEntry_EverySize_IsTheSmallestSlotAndWastesLittle(int pageBytes, int pages, int step, int share)
     {
         var classes = new SizeClasses(pageBytes, pages);
-        for (int bytes = 24; bytes <= classes.LargestSlot; bytes++)
+        for (int bytes = 24; bytes <= classes.MaxBlockBytes; bytes++)
         {
-            int sizeClass = classes.OfEntry(bytes);
+            int sizeClass = classes.GetEntryClass(bytes);
 
-            int slot = classes.SlotBytes(sizeClass);
+            int slot = classes.GetBlockBytes(sizeClass);
             slot.ShouldBeGreaterThanOrEqualTo(bytes);
-            if (sizeClass > 0) classes.SlotBytes(sizeClass - 1).ShouldBeLessThan(bytes);
+            if (sizeClass > 0) classes.GetBlockBytes(sizeClass - 1).ShouldBeLessThan(bytes);
             (slot - bytes).ShouldBeLessThanOrEqualTo(Math.Max(Math.Max(step, 8), bytes / share));
             (slot % 4).ShouldBe(0);
         }
 
-        classes.OfEntry(classes.LargestSlot).ShouldBe(classes.QuarterPiece - 1);
-        classes.SlotBytes(classes.OfGroup(3)).ShouldBe(3 * SizeClasses.BucketBytes);
+        classes.GetEntryClass(classes.MaxBlockBytes).ShouldBe(classes.QuarterSegmentClass - 1);
+        classes.GetBlockBytes(classes.GetGroupClass(3)).ShouldBe(3 * SizeClasses.BucketBytes);
     }
 }

@@ -39,20 +39,20 @@ public sealed class OperationTests
         {
             now += operation.Wait;
             operation.Run(store, model, now);
-            store.Check().ShouldBeEmpty(operation.ToString());
+            store.CheckConsistency().ShouldBeEmpty(operation.ToString());
             StoreStatistics s = store.Statistics;
             s.Entries.ShouldBe(s.Writes - s.Replaced - s.Removed - s.Expired - s.Evicted, operation.ToString());
             s.Bytes.ShouldBeLessThanOrEqualTo(Budget);
         }
 
-        store.Tick(now, int.MaxValue);
+        store.RemoveExpired(now, int.MaxValue);
         store.Statistics.Entries.ShouldBe(model.Count(now));
         store.Statistics.Tombstones.ShouldBe(model.Tombstones(now).Count());
         store.Statistics.Evicted.ShouldBe(0);
 
         // When everything has expired, all memory is free again.
         foreach (string key in model.Keys(now).ToArray()) store.Delete(key, now: now);
-        store.Tick(now + 1000, int.MaxValue);
+        store.RemoveExpired(now + 1000, int.MaxValue);
         store.Statistics.Bytes.ShouldBe(empty);
     }
 }

@@ -31,7 +31,7 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
             random.Next(3) == 0 ? random.Next(60) : 0,
             random.Next(8),
             random.Next(6) == 0 ? random.Next(1, 20_000) : random.Next(1, 60),
-            options with { Mark = random.Next(2) == 0 });
+            options with { IsMarked = random.Next(2) == 0 });
     }
 
     /// <summary>Applies it to both and compares the results.</summary>
@@ -62,11 +62,11 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
                 break;
             case OperationKind.RaiseFloor:
                 ulong version = options.Version / 3;
-                store.RaiseFloor(0, version);
+                store.RaiseWatermark(0, version);
                 model.Floor = Math.Max(model.Floor, version);
                 break;
             case OperationKind.Tick:
-                store.Tick(now, Length);
+                store.RemoveExpired(now, Length);
                 break;
             default:
                 store.ScanAll(Length, now).Keys.ShouldBe(model.Keys(now), ignoreOrder: true);
@@ -78,8 +78,8 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
 
     private WriteResult WriteDraft(EntryStore store, in WriteOptions options, long now)
     {
-        store.Draft(new EntryKey(Name.Bytes()), Length, now, out EntryDraft? begun).ShouldBe(DraftStatus.Begun);
-        using EntryDraft draft = begun!;
+        store.BeginWrite(new EntryKey(Name.Bytes()), Length, now, out UncommittedEntry? begun).ShouldBe(BeginWriteStatus.Started);
+        using UncommittedEntry draft = begun!;
         draft.Append(Value.Bytes());
         return store.Write(draft, in options, now);
     }
@@ -88,6 +88,6 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
     {
         if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? lent)) return null;
         using EntryPin pin = lent;
-        return System.Text.Encoding.UTF8.GetString([.. pin.Pieces.SelectMany(piece => piece.ToArray())]);
+        return System.Text.Encoding.UTF8.GetString([.. pin.Segments.SelectMany(piece => piece.ToArray())]);
     }
 }

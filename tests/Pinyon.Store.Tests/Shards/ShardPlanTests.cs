@@ -19,7 +19,7 @@ public sealed class ShardPlanTests
     {
         var options = new StoreOptions { BudgetBytes = budget * Megabyte, MaxValueBytes = maxValue * (int)Megabyte };
 
-        ShardPlan.CountFor(options, cores).ShouldBe(expected);
+        ShardPlanner.GetShardCount(options, cores).ShouldBe(expected);
     }
 
     [Theory]
@@ -33,6 +33,6 @@ public sealed class ShardPlanTests
     {
         var options = new StoreOptions { BudgetBytes = 256 * Megabyte, MaxValueBytes = 1 << 20, MaxEntries = entries };
 
-        ShardPlan.CountFor(options, cores: 2).ShouldBe(expected);
+        ShardPlanner.GetShardCount(options, cores: 2).ShouldBe(expected);
     }
 }

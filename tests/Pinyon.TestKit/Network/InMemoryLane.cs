@@ -10,22 +10,22 @@ internal static class InMemoryLane
     /// <param name="lane">The lane.</param>
     /// <param name="stream">Its connection.</param>
     /// <param name="whenRunning">Awaited before received bytes are seen: the process is not frozen.</param>
-    public static async Task CarryAsync(LaneClient lane, Stream stream, Func<Task>? whenRunning = null)
+    public static async Task CarryAsync(ClientConnection lane, Stream stream, Func<Task>? whenRunning = null)
     {
         lane.Open(stream);
-        while (!lane.IsOver)
+        while (!lane.IsClosed)
         {
-            int count = await stream.ReadAsync(lane.Free);
+            int count = await stream.ReadAsync(lane.ReceiveBuffer);
             if (whenRunning is not null) await whenRunning();
             lane.Receive(count, static call => call.Complete());
         }
     }
 
     /// <summary>Serves until the lane ends.</summary>
-    public static async Task ServeAsync(LanePort port, Stream stream)
+    public static async Task ServeAsync(PeerPortContext port, Stream stream)
     {
-        using var lane = new LaneService(port, stream);
-        while (lane.Receive(await stream.ReadAsync(lane.Free)))
+        using var lane = new ServerConnection(port, stream);
+        while (lane.Receive(await stream.ReadAsync(lane.ReceiveBuffer)))
         {
         }
     }

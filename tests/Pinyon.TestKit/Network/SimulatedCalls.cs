@@ -13,7 +13,7 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
         Method<TRequest, TResponse> method, string? host, CallOptions call)
     {
         (Way<BulkPart> there, Way<BulkPart> back) = network.Call(from, to, options, (service, read, write) =>
-            ServeAsync(read, write, call, context => service.AskAsync(Chunks(read), Chunks(write), context)));
+            ServeAsync(read, write, call, context => service.HandleCallAsync(Chunks(read), Chunks(write), context)));
         return new AsyncDuplexStreamingCall<TRequest, TResponse>(
             new BulkMessages<TRequest>(there, method.RequestMarshaller),
             new BulkMessages<TResponse>(back, method.ResponseMarshaller),

@@ -20,22 +20,22 @@ namespace Pinyon.TestKit.Network;
 /// </remarks>
 /// <param name="time">The time of the world.</param>
 /// <param name="latency">How long the next part of a connection travels.</param>
-internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency) : INetwork
+internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency) : ISimulatedNetwork
 {
     /// <summary>As with HTTP/2: pinged after a second without a sign, and given up after another.</summary>
     private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<HostPort, Port> _ports = [];
     private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
-    private readonly Dictionary<(HostPort From, HostPort To), InProcessLink> _links = [];
+    private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
     private readonly List<(HostPort From, HostPort To, IWay Way)> _ways = [];
 
     /// <summary>How many parts of messages were sent.</summary>
     public long Sent { get; private set; }
 
-    public IPeerTransport Join(Member member, TimeProvider processTime)
+    public IPeerTransport CreateTransport(Member member, TimeProvider processTime)
     {
-        End(member);
+        StopMember(member);
         var options = new PeeringOptions   // room for all messages: a wait for the budget ends on the thread pool
         {
             TimeProvider = processTime,
@@ -46,7 +46,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         return new SimulatedTransport(this, member, options, budgets);
     }
 
-    public void End(Member member)
+    public void StopMember(Member member)
     {
         _ports.Remove(member.Address);
         BreakAll((from, to) => from == member.Address || to == member.Address);
@@ -55,23 +55,23 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void Listen(Member member, IPeerHandler handler)
     {
         (PeeringOptions options, MessageBudgets budgets) = _processes[member.Address];
-        var parked = new ParkedReplies(options.TimeProvider);
+        var parked = new DeferredReplyStore(options.TimeProvider);
         _ports[member.Address] = new Port(
-            new LanePort(handler, parked, NullLogger.Instance, options.TimeProvider),
+            new PeerPortContext(handler, parked, NullLogger.Instance, options.TimeProvider),
             new BulkService(handler, parked, budgets, options, NullLogger.Instance));
     }
 
-    public void Set(Member from, Member to, InProcessLink link)
+    public void SetLink(Member from, Member to, InProcessLinkState link)
     {
         _links[(from.Address, to.Address)] = link;
         foreach ((HostPort start, HostPort end, IWay way) in _ways.ToArray())
         {
-            if (start == from.Address && end == to.Address) way.IsOpen = link is InProcessLink.Up;
+            if (start == from.Address && end == to.Address) way.IsOpen = link is InProcessLinkState.Up;
         }
     }
 
-    public void Break(Member one, Member other) => BreakAll((from, to) =>
-        (from == one.Address && to == other.Address) || (from == other.Address && to == one.Address));
+    public void BreakConnections(Member first, Member other) => BreakAll((from, to) =>
+        (from == first.Address && to == other.Address) || (from == other.Address && to == first.Address));
 
     /// <summary>Connects to the lanes of a member.</summary>
     /// <exception cref="SocketException">Nothing listens there.</exception>
@@ -112,18 +112,18 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private async Task<Port> ReachAsync(Member from, Member to, PeeringOptions options)
     {
         await Task.Delay(latency() + latency(), time);
-        if (LinkBetween(from, to) is InProcessLink.Silent || LinkBetween(to, from) is InProcessLink.Silent)
+        if (LinkBetween(from, to) is InProcessLinkState.Silent || LinkBetween(to, from) is InProcessLinkState.Silent)
         {
             await Task.Delay(options.ConnectTimeout, options.TimeProvider);
             throw new TimeoutException($"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s");
         }
 
-        return LinkBetween(from, to) is not InProcessLink.Refused && _ports.TryGetValue(to.Address, out Port? port)
+        return LinkBetween(from, to) is not InProcessLinkState.Refused && _ports.TryGetValue(to.Address, out Port? port)
             ? port
             : throw new SocketException((int)SocketError.ConnectionRefused);
     }
 
-    private InProcessLink LinkBetween(Member from, Member to) => _links.GetValueOrDefault((from.Address, to.Address));
+    private InProcessLinkState LinkBetween(Member from, Member to) => _links.GetValueOrDefault((from.Address, to.Address));
 
     private (Way<T> There, Way<T> Back) Open<T>(Member from, Member to)
     {
@@ -132,7 +132,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
 
         Way<T> Make(Member start, Member end)
         {
-            var way = new Way<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLink.Up };
+            var way = new Way<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
             _ways.Add((start.Address, end.Address, way));
             return way;
         }
@@ -167,5 +167,5 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     }
 
     /// <summary>Where a process answers.</summary>
-    private sealed record Port(LanePort Lanes, BulkService Bulk);
+    private sealed record Port(PeerPortContext Lanes, BulkService Bulk);
 }

@@ -11,7 +11,7 @@ namespace Pinyon.TestKit.Network;
 internal sealed class SimulatedTransport(
     SimulatedNetwork network, Member self, PeeringOptions options, MessageBudgets budgets) : IPeerTransport
 {
-    private readonly LaneOptions _lanes = new()
+    private readonly PeerConnectionOptions _lanes = new()
     {
         ConnectTimeout = options.ConnectTimeout,
         MaxMessageBytes = options.MaxMessageBytes,
@@ -32,7 +32,7 @@ internal sealed class SimulatedTransport(
             static _ => { });
     }
 
-    private async Task CarryAsync(LaneClient lane, Member member)
+    private async Task CarryAsync(ClientConnection lane, Member member)
     {
         try
         {
@@ -40,7 +40,7 @@ internal sealed class SimulatedTransport(
         }
         catch (Exception fault)
         {
-            lane.End(fault);
+            lane.Close(fault);
         }
     }
 }

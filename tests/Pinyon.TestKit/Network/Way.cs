@@ -4,7 +4,7 @@ using Pinyon.Testing.InProcess;
 namespace Pinyon.TestKit.Network;
 
 /// <summary>One direction of a connection in memory: what is sent arrives later, in the same order.</summary>
-/// <remarks>Not thread-safe: for code that runs on one thread, as under <see cref="VirtualRun"/>.</remarks>
+/// <remarks>Not thread-safe: for code that runs on one thread, as under <see cref="VirtualTimeContext"/>.</remarks>
 /// <param name="time">The clock of the latency.</param>
 /// <param name="latency">How long the next part travels; one that would overtake another arrives with it.</param>
 internal sealed class Way<T>(TimeProvider time, Func<TimeSpan> latency) : IWay

@@ -14,23 +14,23 @@ public sealed class BrokenChangeTests
     public void Observer_ThatThrowsOfAPublishedView_KeepsNothingElseFromHappening() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
-        MemberLink c = before.Find("c")!;
-        c.Granted.Ask(world.Node.Time.Now, fresh: 7);
+        MemberLink c = before.FindLink("c")!;
+        c.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
         world.OnChanged = () => throw new InvalidOperationException("It cannot follow.");
 
         await world.SetAsync(PublisherWorld.MembersOf("abd"));
 
         world.Names.ShouldBe("abd");
         c.IsClosed.ShouldBeTrue();
-        world.Views.Retired.ShouldBe(1);
+        world.Views.RetiredLinkCount.ShouldBe(1);
         world.Views.IsChanging.ShouldBeFalse();
-        world.Node.Counters.MembershipFaults.Value.ShouldBe(0, "the source has done nothing wrong");
-        c.Granted.Ask(world.Node.Time.Now, fresh: 9).ShouldBe(default, "retired");
+        world.Node.Counters.MembershipErrors.Value.ShouldBe(0, "the source has done nothing wrong");
+        c.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 9).ShouldBe(default, "retired");
 
         await world.SetAsync(PublisherWorld.MembersOf("abcde"));
-        world.Views.Current.Find("b")!.Granted.Ask(world.Node.Time.Now, fresh: 7);
-        await world.Views.ChangeAsync(view => view.States.With(view.States.In(SlotState.Held), SlotState.Given));
-        world.Views.Current.Find("b")!.Granted.NumberAt(world.Node.Time.Now).ShouldNotBe(7ul, "slots moved away");
+        world.Views.Current.FindLink("b")!.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
+        await world.Views.UpdateSlotStatesAsync(view => view.States.With(view.States.GetSlots(SlotState.Serving), SlotState.Migrated));
+        world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now).ShouldNotBe(7ul, "slots moved away");
     });
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class BrokenChangeTests
             await world.PassAsync(TimeSpan.FromSeconds(2));
             world.Names.ShouldBe("abcd");
             world.Open.ShouldBe(PublisherWorld.MembersOf("bcd"));
-            world.Views.Leases.Count.ShouldBe(3);
+            world.Views.ReadLeases.Count.ShouldBe(3);
         });
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class BrokenChangeTests
         world.Unreachable = null;
         await world.PassAsync(TimeSpan.FromSeconds(1));
         world.Names.ShouldBe("abcde");
-        world.Views.Leases.Count.ShouldBe(4, "those of the attempts are forgotten");
+        world.Views.ReadLeases.Count.ShouldBe(4, "those of the attempts are forgotten");
     });
 
     [Fact]
@@ -116,7 +116,7 @@ public sealed class BrokenChangeTests
     public void Node_WhoseLoggerThrows_FollowsChangesAndEnds()
     {
         var time = new ManualTimeProvider();
-        VirtualRun.Run(time, TimeSpan.FromHours(1), async () =>
+        VirtualTimeContext.Run(time, TimeSpan.FromHours(1), async () =>
         {
             var log = new BrokenLog();
             var list = new MutableMembership(PublisherWorld.MembersOf("abc"));
@@ -133,14 +133,14 @@ public sealed class BrokenChangeTests
             await Task.Delay(TimeSpan.FromSeconds(2), time);   // the source has failed, which is logged
             CacheKey key = TestCluster.KeysOf(node, "b").First();
 
-            IReadOnlyList<BatchGetResult> found = await node.Group("default").GetManyAsync([key]);
+            IReadOnlyList<BatchGetResult> found = await node.GetGroup("default").GetManyAsync([key]);
             found[0].Error.ShouldBeNull("what the logger threw about b is no answer");
             list.Set(PublisherWorld.MembersOf("ad"));
             await Task.Delay(TimeSpan.FromSeconds(2), time);   // a look at what went wrong, which is logged
 
             node.Members.Select(member => member.Name).ShouldBe(["a", "d"]);
             node.Views.IsChanging.ShouldBeFalse();
-            node.Views.Retired.ShouldBe(2);
+            node.Views.RetiredLinkCount.ShouldBe(2);
             log.Calls.ShouldBeGreaterThan(3);
         });
     }

@@ -15,14 +15,14 @@ public sealed class ClusterViewTests
         await world.SetAsync(PublisherWorld.MembersOf("abcd"));
         ClusterView view = world.Views.Current;
 
-        view.Owned.Slots().ShouldBe(SlotSet.All.Where(view.IsOwner).Slots());
-        view.Mine.Slots().ShouldBe(SlotSet.All.Where(view.IsMine).Slots());
-        view.Kept(replicas).Slots().ShouldBe(SlotSet.All.Where(slot => view.Keeps(slot, replicas)).Slots());
+        view.AssignedSlots.Slots().ShouldBe(SlotSet.All.Where(view.IsAssignedOwner).Slots());
+        view.ServedSlots.Slots().ShouldBe(SlotSet.All.Where(view.IsServing).Slots());
+        view.GetStoredSlots(replicas).Slots().ShouldBe(SlotSet.All.Where(slot => view.StoresSlot(slot, replicas)).Slots());
         foreach (MemberLink link in view.Links)
         {
-            view.OwnedBy(link).Slots().ShouldBe(SlotSet.All.Where(slot => view.LinkToOwner(slot) == link).Slots());
-            view.KeptBy(link, replicas).Slots()
-                .ShouldBe(SlotSet.All.Where(slot => view.OthersOf(slot, replicas).Contains(link)).Slots());
+            view.GetSlotsAssignedTo(link).Slots().ShouldBe(SlotSet.All.Where(slot => view.GetOwnerLink(slot) == link).Slots());
+            view.GetSlotsReplicatedTo(link, replicas).Slots()
+                .ShouldBe(SlotSet.All.Where(slot => view.GetReplicaLinks(slot, replicas).Contains(link)).Slots());
         }
     });
 }

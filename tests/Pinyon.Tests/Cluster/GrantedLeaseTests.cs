@@ -13,9 +13,9 @@ public sealed class GrantedLeaseTests
     [Fact]
     public void Ask_WithinTheLease_RenewsTheSameNumber()
     {
-        _lease.Ask(now: 5000, fresh: 7).ShouldBe(new LeaseGrant(7, 1000));
-        _lease.Ask(now: 5999, fresh: 8).ShouldBe(new LeaseGrant(7, 1000));
-        _lease.Ask(now: 6999, fresh: 9).ShouldBe(new LeaseGrant(7, 1000));
+        _lease.GrantOrRenew(now: 5000, newNumber: 7).ShouldBe(new ReadLeaseGrant(7, 1000));
+        _lease.GrantOrRenew(now: 5999, newNumber: 8).ShouldBe(new ReadLeaseGrant(7, 1000));
+        _lease.GrantOrRenew(now: 6999, newNumber: 9).ShouldBe(new ReadLeaseGrant(7, 1000));
     }
 
     [Theory]
@@ -24,12 +24,12 @@ public sealed class GrantedLeaseTests
     [InlineData(16_001, true)]
     public void Ask_AfterALeaseRanOut_IsBarredForTenSeconds(long now, bool isGranted)
     {
-        _lease.Ask(now: 5000, fresh: 7);
+        _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
-        LeaseGrant grant = _lease.Ask(now, fresh: 8);
+        ReadLeaseGrant grant = _lease.GrantOrRenew(now, newNumber: 8);
 
-        grant.ShouldBe(isGranted ? new LeaseGrant(8, 1000) : default);
-        _lease.NumberAt(now).ShouldBe(isGranted ? 8ul : 0);
+        grant.ShouldBe(isGranted ? new ReadLeaseGrant(8, 1000) : default);
+        _lease.GetGrantableNumber(now).ShouldBe(isGranted ? 8ul : 0);
     }
 
     [Theory]
@@ -38,40 +38,40 @@ public sealed class GrantedLeaseTests
     [InlineData(6001, false)]
     public void IsHeld_FromAnswering_LastsTheWholeLeaseAndTheRoundingOfClocks(long now, bool isHeld)
     {
-        _lease.Ask(now: 5000, fresh: 7);
+        _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
-        _lease.IsHeld(now).ShouldBe(isHeld);
+        _lease.IsActive(now).ShouldBe(isHeld);
     }
 
     [Fact]
     public void Stop_OfALease_IsNotRenewedAndGrantsNoCopiesUntilItIsOver()
     {
-        _lease.Ask(now: 5000, fresh: 7);
+        _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
-        _lease.Stop().ShouldBe(6001);
+        _lease.StopRenewing().ShouldBe(6001);
 
-        _lease.Ask(now: 5500, fresh: 8).ShouldBe(default);
-        _lease.NumberAt(5500).ShouldBe(0ul);
-        _lease.IsHeld(6000).ShouldBeTrue("its holder may still answer from copies");
-        _lease.Ask(now: 7000, fresh: 8).ShouldBe(default, "barred");
-        _lease.Ask(now: 17_000, fresh: 8).ShouldBe(new LeaseGrant(8, 1000));
+        _lease.GrantOrRenew(now: 5500, newNumber: 8).ShouldBe(default);
+        _lease.GetGrantableNumber(5500).ShouldBe(0ul);
+        _lease.IsActive(6000).ShouldBeTrue("its holder may still answer from copies");
+        _lease.GrantOrRenew(now: 7000, newNumber: 8).ShouldBe(default, "barred");
+        _lease.GrantOrRenew(now: 17_000, newNumber: 8).ShouldBe(new ReadLeaseGrant(8, 1000));
     }
 
     [Fact]
     public void Grants_OfSixtyFiveHolders_ShareAMarkAndAreFoundBothByIt()
     {
         var time = new ManualTimeProvider();
-        var grants = new LeaseGrants(new HybridClock(time), new MonotonicTime(time));
+        var grants = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
         GrantedLease[] leases = [.. Enumerable.Range(0, 65).Select(i => grants.Add($"holder-{i}"))];
         foreach (GrantedLease lease in leases)
         {
-            lease.Ask(now: 5000, fresh: 7);
+            lease.GrantOrRenew(now: 5000, newNumber: 7);
         }
 
-        leases[..64].Select(lease => lease.Mark).Distinct().Count().ShouldBe(64);
-        grants.Held(leases[64].Mark, now: 5000).Select(lease => lease.Holder)
+        leases[..64].Select(lease => lease.HolderBit).Distinct().Count().ShouldBe(64);
+        grants.GetActiveLeases(leases[64].HolderBit, now: 5000).Select(lease => lease.HolderName)
             .ShouldBe(["holder-0", "holder-64"], ignoreOrder: true);
-        grants.Held(leases[64].Mark, now: 7000).ShouldBeEmpty();
+        grants.GetActiveLeases(leases[64].HolderBit, now: 7000).ShouldBeEmpty();
         grants.Count.ShouldBe(65);
     }
 }

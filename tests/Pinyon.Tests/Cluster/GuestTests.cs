@@ -41,5 +41,5 @@ public sealed class GuestTests
         });
 
     private static int Gets(ChangingCluster cluster, string name) =>
-        cluster.Transport.Calls(TestCluster.MemberNamed(name), PeerOperation.Get);
+        cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name), PeerOperation.Get);
 }

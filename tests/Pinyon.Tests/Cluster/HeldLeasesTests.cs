@@ -7,10 +7,10 @@ public sealed class HeldLeasesTests
 {
     private const ulong Ring = 1;
 
-    private readonly LeaseCounts _counts = new();
-    private readonly HeldLeases _leases;
+    private readonly ReadLeaseCounters _counts = new();
+    private readonly HeldLeaseTracker _leases;
 
-    public HeldLeasesTests() => _leases = new HeldLeases(_counts);
+    public HeldLeasesTests() => _leases = new HeldLeaseTracker(_counts);
 
     [Theory]
     [InlineData(5000, true)]
@@ -18,9 +18,9 @@ public sealed class HeldLeasesTests
     [InlineData(5990, false)]   // a hundredth less than was granted
     public void Lease_FromSending_IsHeldForAlittleLessThanGranted(long now, bool isHeld)
     {
-        _leases.Take(Ring, new LeaseGrant(7, 1000), sentAt: 5000, now: 5900);
+        _leases.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5900);
 
-        (_leases.Find(Ring, now) is not null).ShouldBe(isHeld);
+        (_leases.GetValidLease(Ring, now) is not null).ShouldBe(isHeld);
     }
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class HeldLeasesTests
     {
         HeldLease lease = Take(7, sentAt: 5000, milliseconds: 3_600_000).ShouldNotBeNull();
 
-        lease.IsHeld(6000).ShouldBeFalse();
+        lease.IsValid(6000).ShouldBeFalse();
     }
 
     [Theory]
@@ -38,7 +38,7 @@ public sealed class HeldLeasesTests
     {
         Take(7, sentAt: 5000);
 
-        _leases.IsDue(Ring, now).ShouldBe(isDue);
+        _leases.ShouldRequestLease(Ring, now).ShouldBe(isDue);
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class HeldLeasesTests
 
         Take(7, sentAt: 5900).ShouldBeSameAs(first);
 
-        first!.IsHeld(6800).ShouldBeTrue();
+        first!.IsValid(6800).ShouldBeTrue();
     }
 
     [Fact]
@@ -59,7 +59,7 @@ public sealed class HeldLeasesTests
         HeldLease second = Take(8, sentAt: 5100).ShouldNotBeNull();
 
         second.Id.ShouldNotBe(first.Id);
-        _leases.Find(Ring, 5200).ShouldBeSameAs(second);
+        _leases.GetValidLease(Ring, 5200).ShouldBeSameAs(second);
     }
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed class HeldLeasesTests
 
         Take(7, sentAt: 5000).ShouldBeNull();
 
-        _leases.Find(Ring, 5200).ShouldBeSameAs(second);
+        _leases.GetValidLease(Ring, 5200).ShouldBeSameAs(second);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class HeldLeasesTests
     {
         Take(8, sentAt: 5000);
 
-        _leases.Take(Ring, new LeaseGrant(7, 1000), sentAt: 6000, now: 6000).ShouldNotBeNull();
+        _leases.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 6000, now: 6000).ShouldNotBeNull();
     }
 
     [Fact]
@@ -87,8 +87,8 @@ public sealed class HeldLeasesTests
 
         Take(7, sentAt: 5000);
 
-        lease.IsHeld(6300).ShouldBeTrue();
-        lease.IsDue(5700).ShouldBeFalse();
+        lease.IsValid(6300).ShouldBeTrue();
+        lease.IsRenewalDue(5700).ShouldBeFalse();
     }
 
     [Fact]
@@ -96,22 +96,22 @@ public sealed class HeldLeasesTests
     {
         HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
 
-        _leases.Find(ring: 2, 5100).ShouldBeNull();
-        _leases.IsDue(ring: 2, 5100).ShouldBeTrue();
-        _leases.Take(ring: 2, new LeaseGrant(7, 1000), sentAt: 5100, now: 5100);
+        _leases.GetValidLease(ringChecksum: 2, 5100).ShouldBeNull();
+        _leases.ShouldRequestLease(ringChecksum: 2, 5100).ShouldBeTrue();
+        _leases.ApplyGrant(ringChecksum: 2, new ReadLeaseGrant(7, 1000), sentAt: 5100, now: 5100);
         Take(7, sentAt: 5200).ShouldNotBeNull().Id.ShouldNotBe(first.Id);
     }
 
     [Fact]
     public void Tick_LeasesThatAreRead_AreRenewedAtAThirdAndCountedWhenLost()
     {
-        var unused = new HeldLeases(_counts);
-        unused.Take(Ring, new LeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
-        Take(7, sentAt: 5000).ShouldNotBeNull().Use(5001);
+        var unused = new HeldLeaseTracker(_counts);
+        unused.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
+        Take(7, sentAt: 5000).ShouldNotBeNull().MarkUsed(5001);
 
         _leases.Tick(Ring, 5332).ShouldBeFalse();
         _leases.Tick(Ring, 5333).ShouldBeTrue();
-        _leases.Tick(ring: 2, 5333).ShouldBeFalse();
+        _leases.Tick(ringChecksum: 2, 5333).ShouldBeFalse();
         _leases.Tick(Ring, 5990).ShouldBeFalse();
         unused.Tick(Ring, 5333).ShouldBeFalse();
         unused.Tick(Ring, 5990).ShouldBeFalse();
@@ -122,7 +122,7 @@ public sealed class HeldLeasesTests
     public void Tick_LeaseNotReadForTenSeconds_IsLetGo()
     {
         HeldLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
-        lease.Use(5000);
+        lease.MarkUsed(5000);
         Take(7, sentAt: 14_500);
 
         _leases.Tick(Ring, 14_999).ShouldBeTrue();
@@ -130,5 +130,5 @@ public sealed class HeldLeasesTests
     }
 
     private HeldLease? Take(ulong number, long sentAt, long milliseconds = 1000) =>
-        _leases.Take(Ring, new LeaseGrant(number, milliseconds), sentAt, now: sentAt);
+        _leases.ApplyGrant(Ring, new ReadLeaseGrant(number, milliseconds), sentAt, now: sentAt);
 }

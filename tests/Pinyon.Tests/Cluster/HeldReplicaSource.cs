@@ -4,7 +4,7 @@ using Pinyon.Routing;
 namespace Pinyon.Tests.Cluster;
 
 /// <summary>A group whose calls to the replica wait until the test releases them.</summary>
-internal sealed class HeldReplicaSource : IReplicaSource
+internal sealed class HeldReplicaSource : IReplicationSource
 {
     private readonly List<TaskCompletionSource> _held = [];
     private readonly List<TaskCompletionSource> _called = [];
@@ -22,18 +22,18 @@ internal sealed class HeldReplicaSource : IReplicaSource
         return held.Task;
     }
 
-    public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
+    public Task<IReadOnlyList<ReplicaWrite>> SendHintsAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         Task.FromResult<IReadOnlyList<ReplicaWrite>>([]);
 
     public void Redirect(IReadOnlyList<ReplicaWrite> writes)
     {
     }
 
-    public void Redirect(SlotSet slots, ulong since)
+    public void Redirect(SlotSet slots, ulong minVersion)
     {
     }
 
-    public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
+    public void QueueHints(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
 
     /// <summary>Lets the last call end.</summary>
     public void Release() => _held[^1].SetResult();

@@ -10,27 +10,27 @@ public sealed class LeaseGrantsTests
 {
     private readonly ManualTimeProvider _time = new();
     private readonly NodeContext _node;
-    private readonly LeaseGrants _grants;
+    private readonly ReadLeaseGrantor _grants;
 
     public LeaseGrantsTests()
     {
         _node = Links.NodeAt(_time);
-        _grants = new LeaseGrants(_node.Clock, _node.Time);
+        _grants = new ReadLeaseGrantor(_node.Clock, _node.Time);
     }
 
     [Fact]
     public void Lease_OfAHolderThatLeft_IsStillWaitedForAndThenForgotten()
     {
         MemberLink left = LinkTo("b");
-        left.Granted.Ask(_node.Time.Now, fresh: 7);
+        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
         _ = left.RetireAsync();
 
         _grants.Add("c");
-        _grants.Held(left.Granted.Mark, _node.Time.Now).ShouldBe([left.Granted]);
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBe([left.GrantedLease]);
         _grants.Count.ShouldBe(2);
 
-        _time.Advance(TimeSpan.FromMilliseconds(LeaseTimes.Length + 1));
-        _grants.Held(left.Granted.Mark, _node.Time.Now).ShouldBeEmpty();
+        _time.Advance(TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration + 1));
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBeEmpty();
         _grants.Add("d");
         _grants.Count.ShouldBe(2, "c and d");
     }
@@ -41,9 +41,9 @@ public sealed class LeaseGrantsTests
         MemberLink left = LinkTo("b");
         _ = left.RetireAsync();
 
-        left.Granted.Ask(_node.Time.Now, fresh: 7).ShouldBe(default);
-        left.Granted.NumberAt(_node.Time.Now).ShouldBe(0ul);
-        _grants.Held(left.Granted.Mark, _node.Time.Now).ShouldBeEmpty("a write has nobody to wait for");
+        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
+        left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBeEmpty("a write has nobody to wait for");
     }
 
     [Fact]
@@ -55,38 +55,38 @@ public sealed class LeaseGrantsTests
 
         GrantedLease d = _grants.Add("d");
 
-        d.Mark.ShouldBe(b.Granted.Mark);
-        d.Mark.ShouldNotBe(c.Granted.Mark);
+        d.HolderBit.ShouldBe(b.GrantedLease.HolderBit);
+        d.HolderBit.ShouldNotBe(c.GrantedLease.HolderBit);
     }
 
     [Fact]
     public void Renumber_OfALeaseThatIsHeld_KeepsItsEndAndNotItsNumber()
     {
-        GrantedLease lease = LinkTo("b").Granted;
-        lease.Ask(_node.Time.Now, fresh: 7);
+        GrantedLease lease = LinkTo("b").GrantedLease;
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 7);
 
         _grants.Renumber();
 
-        ulong number = lease.NumberAt(_node.Time.Now);
+        ulong number = lease.GetGrantableNumber(_node.Time.Now);
         number.ShouldNotBe(7ul);
-        lease.Ask(_node.Time.Now, fresh: 9).Number.ShouldBe(number, "it is renewed under the new one");
-        lease.IsHeld(_node.Time.Now).ShouldBeTrue();
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(number, "it is renewed under the new one");
+        lease.IsActive(_node.Time.Now).ShouldBeTrue();
     }
 
     [Fact]
     public void Renumber_OfALeaseThatWasNeverGranted_BarsNobody()
     {
-        GrantedLease lease = LinkTo("b").Granted;
+        GrantedLease lease = LinkTo("b").GrantedLease;
 
         _grants.Renumber();
 
-        lease.Ask(_node.Time.Now, fresh: 9).Number.ShouldBe(9ul);
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(9ul);
     }
 
     private MemberLink LinkTo(string name)
     {
         Member member = TestCluster.MemberNamed(name);
         return new MemberLink(
-            member, new NoTransport(), _grants.Add(name), new LeaseCounts(), _node, Links.Unobserved);
+            member, new NoTransport(), _grants.Add(name), new ReadLeaseCounters(), _node, Links.Unobserved);
     }
 }

@@ -17,11 +17,11 @@ internal static class Links
 
     private sealed class NoObserver : ILinkObserver
     {
-        public void Opened(MemberLink link, PeerHello hello)
+        public void OnLinkOpened(MemberLink link, PeerHello hello)
         {
         }
 
-        public void Down(MemberLink link, PeerException reason)
+        public void OnLinkDown(MemberLink link, PeerException reason)
         {
         }
     }

@@ -20,13 +20,13 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     {
         NodeContext node = Links.NodeAt(_time);
         MemberLink link = Make(node);
-        var hello = new PeerHello("b", Instance: 77, Clock: node.Clock.Now + (1 << 20)) { Oldest = 1, Newest = 3 };
+        var hello = new PeerHello("b", RunId: 77, Clock: node.Clock.Now + (1 << 20)) { MinVersion = 1, MaxVersion = 3 };
 
-        _connection.Opened(hello);
+        _connection.OnConnected(hello);
 
         node.Clock.Now.ShouldBeGreaterThanOrEqualTo(hello.Clock);
         link.State.ShouldBe(LinkState.New);
-        _connection.Replied(new PeerReply(Ring: 5, hello.Clock, []));
+        _connection.OnReply(new PeerReply(RingChecksum: 5, hello.Clock, []));
         _opened.ShouldBe([hello]);
     }
 
@@ -34,30 +34,30 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     public void Opened_MemberThatCameBack_TellsWhatItSaysNow()
     {
         Make(Links.NodeAt(_time));
-        _connection.Opened(new PeerHello("b", 1, 0));
-        _connection.Replied(new PeerReply(5, 0, []));
-        _connection.Failed(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+        _connection.OnConnected(new PeerHello("b", 1, 0));
+        _connection.OnReply(new PeerReply(5, 0, []));
+        _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
 
-        _connection.Opened(new PeerHello("b", 2, 0));
-        _connection.Replied(new PeerReply(5, 0, []));
+        _connection.OnConnected(new PeerHello("b", 2, 0));
+        _connection.OnReply(new PeerReply(5, 0, []));
 
-        _opened.Select(opened => opened.Instance).ShouldBe([1UL, 2UL]);
+        _opened.Select(opened => opened.RunId).ShouldBe([1UL, 2UL]);
     }
 
     [Fact]
     public void State_OfAMemberThatHasNotJoined_IsDownIfItHadAnsweredBefore()
     {
         MemberLink link = Make(Links.NodeAt(_time));
-        var unjoined = new PeerReply(Ring: 0, 0, []);
+        var unjoined = new PeerReply(RingChecksum: 0, 0, []);
 
-        _connection.Replied(unjoined);
+        _connection.OnReply(unjoined);
         link.State.ShouldBe(LinkState.New);
-        _connection.Replied(new PeerReply(5, 0, []));
-        _connection.Replied(unjoined);
+        _connection.OnReply(new PeerReply(5, 0, []));
+        _connection.OnReply(unjoined);
         link.State.ShouldBe(LinkState.Down);
-        _connection.Replied(unjoined);
+        _connection.OnReply(unjoined);
         link.State.ShouldBe(LinkState.Down);
-        _connection.Replied(new PeerReply(5, 0, []));
+        _connection.OnReply(new PeerReply(5, 0, []));
         link.State.ShouldBe(LinkState.Open);
     }
 
@@ -91,15 +91,15 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     public void Hello_OfALink_IsThatOfThisNode()
     {
         NodeContext node = Links.NodeAt(_time);
-        node.Self = new Member("a", "a.test:1") { Instance = 9 };
+        node.Self = new Member("a", "a.test:1") { RunId = 9 };
         Make(node);
 
         _connection.Hello.ShouldBe(new PeerHello("a", 9, node.Clock.Now));
     }
 
-    void ILinkObserver.Opened(MemberLink link, PeerHello hello) => _opened.Add(hello);
+    void ILinkObserver.OnLinkOpened(MemberLink link, PeerHello hello) => _opened.Add(hello);
 
-    void ILinkObserver.Down(MemberLink link, PeerException reason)
+    void ILinkObserver.OnLinkDown(MemberLink link, PeerException reason)
     {
     }
 
@@ -112,8 +112,8 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     private MemberLink Make(NodeContext node)
     {
         Member member = TestCluster.MemberNamed("b");
-        GrantedLease granted = new LeaseGrants(node.Clock, node.Time).Add(member.Name);
-        return new MemberLink(member, this, granted, new LeaseCounts(), node, this);
+        GrantedLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
+        return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, this);
     }
 
     /// <summary>Its first calls time out, each after a delay.</summary>
@@ -121,9 +121,9 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     {
         private int _calls;
 
-        public ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
-            if (++_calls > timeouts) return new(new PeerReply(Ring: 5, Clock: 0, []));
+            if (++_calls > timeouts) return new(new PeerReply(RingChecksum: 5, Clock: 0, []));
             time.Advance(delay);
             throw new PeerException(PeerFailure.TimedOut, "b did not answer in time");
         }

@@ -38,7 +38,7 @@ public sealed class MissedClearTests
         await SetAsync(cluster, cluster.Owner, "old");
         await MissAsync(cluster, cluster.Replica, cluster.Other, isTag);
 
-        cluster.Set(cluster.Owner, InProcessLink.Refused);
+        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
 
         (await cluster.GetAsync(cluster.Other)).ShouldBeNull();
         (await cluster.TextAtAsync(cluster.Replica)).ShouldBeNull();
@@ -61,12 +61,12 @@ public sealed class MissedClearTests
     public async Task Owner_CutOffDuringAClear_KeepsWhatWasWrittenThereLater()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
-        cluster.Set(cluster.Owner, InProcessLink.Refused);
+        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
         await Should.ThrowAsync<CacheException>(ClearAsync(cluster, cluster.Other, isTag: false));
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         await SetAsync(cluster, cluster.Owner, "new");
 
-        cluster.Set(cluster.Owner, InProcessLink.Up);
+        cluster.Set(cluster.Owner, InProcessLinkState.Up);
         await cluster.PingAsync();
 
         (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
@@ -84,7 +84,7 @@ public sealed class MissedClearTests
         await ClearAsync(cluster, "a", isTag);
         await cluster.On("b").SetAsync(key, Tagged("new"), Cancellation);
 
-        foreach (PeerFloors floors in cluster["c"].Handler.Floors) cluster["b"].Handler.Cleared(floors);
+        foreach (GroupWatermarks floors in cluster["c"].Handler.Watermarks) cluster["b"].Handler.OnWatermarksReceived(floors);
 
         (await cluster.GetAsync("b", key)).ShouldBe("new");
     }
@@ -98,7 +98,7 @@ public sealed class MissedClearTests
         await using ReplicaCluster cluster = With(replicas: 0);
         ulong hash = MemberHash.Of("tag"u8);
 
-        cluster[cluster.Owner].Handler.Cleared(new PeerFloors("default", all, otherTags, [new(hash, tag)]));
+        cluster[cluster.Owner].Handler.OnWatermarksReceived(new GroupWatermarks("default", all, otherTags, [new(hash, tag)]));
 
         await SetAsync(cluster, cluster.Other, "new");
         (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
@@ -110,11 +110,11 @@ public sealed class MissedClearTests
     /// <summary>Clears through one member while another one is cut off, which then can be reached again.</summary>
     private static async Task MissAsync(ReplicaCluster cluster, string missing, string clearing, bool isTag)
     {
-        cluster.Set(missing, InProcessLink.Refused);
+        cluster.Set(missing, InProcessLinkState.Refused);
         CacheException error = await Should.ThrowAsync<CacheException>(ClearAsync(cluster, clearing, isTag));
         error.Message.ShouldStartWith($"The operation failed on {missing};");
         (await cluster.TextAtAsync(missing)).ShouldBe("old");
-        cluster.Set(missing, InProcessLink.Up);
+        cluster.Set(missing, InProcessLinkState.Up);
         await cluster.PingAsync();
     }
 

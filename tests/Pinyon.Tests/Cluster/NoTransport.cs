@@ -7,7 +7,7 @@ internal sealed class NoTransport : IPeerTransport, IPeer
 {
     public IPeer Connect(Member member, IPeerObserver? observer = null) => this;
 
-    public ValueTask<PeerReply> AskAsync(
+    public ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 }

@@ -15,10 +15,10 @@ public sealed class PingTests : IAsyncDisposable
     public void Ping_OfAMemberThatIsBack_OpensItsLinkAtOnce() => _cluster.Run(async () =>
     {
         long began = _cluster.Time.GetTimestamp();
-        _cluster.Set("b", InProcessLink.Refused);
+        _cluster.Set("b", InProcessLinkState.Refused);
         (await PingAsync("b"), _cluster["a"].Statistics.LinksDown).ShouldBe((false, 1));
 
-        _cluster.Set("b", InProcessLink.Up);
+        _cluster.Set("b", InProcessLinkState.Up);
 
         (await PingAsync("b"), _cluster["a"].Statistics.LinksDown).ShouldBe((true, 0));
         (await PingAsync("a"), await PingAsync("stranger")).ShouldBe((true, false));
@@ -31,7 +31,7 @@ public sealed class PingTests : IAsyncDisposable
         bool[] answers = await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => PingAsync("b")));
 
         answers.ShouldNotContain(false);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Renew).ShouldBeInRange(1, 2);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.RenewReadLease).ShouldBeInRange(1, 2);
     });
 
     private Task<bool> PingAsync(string name) => _cluster["a"].PingAsync(name, TestContext.Current.CancellationToken);

@@ -51,7 +51,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     public static void Run(Func<PublisherWorld, Task> test, TimeSpan? requestTimeout = null)
     {
         var time = new ManualTimeProvider();
-        VirtualRun.Run(time, TimeSpan.FromHours(1), async () =>
+        VirtualTimeContext.Run(time, TimeSpan.FromHours(1), async () =>
         {
             await using var world = new PublisherWorld(time);
             world.Views = new ViewPublisher(
@@ -90,23 +90,23 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
         return new Way(this, member);
     }
 
-    void IViewObserver.Changing(ClusterView before, ClusterView after)
+    void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
         OnChanging?.Invoke();
-        Told.Add(("changing", Views.Current.Ring));
+        Told.Add(("changing", Views.Current.RingChecksum));
     }
 
-    void IViewObserver.Changed(ClusterView before, ClusterView after)
+    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         OnChanged?.Invoke();
-        Told.Add(("changed", Views.Current.Ring));
+        Told.Add(("changed", Views.Current.RingChecksum));
     }
 
     public ValueTask DisposeAsync() => Views.DisposeAsync();
 
     private sealed class Way(PublisherWorld world, Member member) : IPeer
     {
-        public ValueTask<PeerReply> AskAsync(
+        public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) => member.Name == world.Holder
             ? ValueTask.FromResult(new PeerReply(0, 0, [new PeerResult(PeerStatus.Found, SlotSet.All.ToBytes())]))
             : throw new PeerException(PeerFailure.Unreachable, "There is nobody.");

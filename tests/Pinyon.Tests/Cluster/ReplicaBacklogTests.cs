@@ -46,7 +46,7 @@ public sealed class ReplicaBacklogTests
         backlog.Add(source, [new ReplicaWrite(Key, 7)]);
         await Task.Delay(TimeSpan.FromMilliseconds(100), _time);
 
-        backlog.End();
+        backlog.Close();
         backlog.Add(source, [new ReplicaWrite(Key, 8)]);
         await Task.Delay(TimeSpan.FromSeconds(1), _time);
 
@@ -64,7 +64,7 @@ public sealed class ReplicaBacklogTests
         await Task.Yield();   // it is being sent
         backlog.Add(source, [new ReplicaWrite(other, 8)]);
 
-        backlog.End(successor.Missed);
+        backlog.Close(successor.Hints);
         backlog.Add(source, [new ReplicaWrite(other, 9)]);
         await Task.Delay(TimeSpan.FromSeconds(1), _time);
 
@@ -99,18 +99,18 @@ public sealed class ReplicaBacklogTests
         backlog.IsEmpty.ShouldBeTrue();
     });
 
-    private void Run(Func<ReplicaBacklog, Task> test) =>
-        VirtualRun.Run(_time, TimeSpan.FromMinutes(1), () => test(NewLink().Missed));
+    private void Run(Func<HintQueue, Task> test) =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), () => test(NewLink().Hints));
 
     private MemberLink NewLink()
     {
         NodeContext node = Links.NodeAt(_time);
-        GrantedLease lease = new LeaseGrants(node.Clock, node.Time).Add("b");
+        GrantedLease lease = new ReadLeaseGrantor(node.Clock, node.Time).Add("b");
         return new MemberLink(
-            new("b", "b:7946"), new NoTransport(), lease, new LeaseCounts(), node, Links.Unobserved);
+            new("b", "b:7946"), new NoTransport(), lease, new ReadLeaseCounters(), node, Links.Unobserved);
     }
 
-    private sealed class RefusingSource(int refusals) : IReplicaSource
+    private sealed class RefusingSource(int refusals) : IReplicationSource
     {
         public List<ulong> Sent { get; } = [];
 
@@ -120,7 +120,7 @@ public sealed class ReplicaBacklogTests
 
         public Task SendAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) => Task.CompletedTask;
 
-        public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes)
+        public Task<IReadOnlyList<ReplicaWrite>> SendHintsAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes)
         {
             if (Throws) throw new InvalidOperationException("It should not throw.");
             Replicas.AddRange(writes.Select(_ => replica));
@@ -132,11 +132,11 @@ public sealed class ReplicaBacklogTests
         {
         }
 
-        public void Redirect(SlotSet slots, ulong since)
+        public void Redirect(SlotSet slots, ulong minVersion)
         {
         }
 
-        public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
+        public void QueueHints(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
         {
         }
     }

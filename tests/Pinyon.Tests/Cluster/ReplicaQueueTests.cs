@@ -9,14 +9,14 @@ namespace Pinyon.Tests.Cluster;
 public sealed class ReplicaQueueTests
 {
     private readonly NodeContext _node = Links.NodeAt(new ManualTimeProvider());
-    private readonly ReplicaQueue _queue;
+    private readonly ReplicationQueue _queue;
 
     public ReplicaQueueTests()
     {
-        var grants = new LeaseGrants(_node.Clock, _node.Time);
+        var grants = new ReadLeaseGrantor(_node.Clock, _node.Time);
         var link = new MemberLink(
-            new("b", "b:7946"), new NoTransport(), grants.Add("b"), new LeaseCounts(), _node, Links.Unobserved);
-        _queue = link.Replicas;
+            new("b", "b:7946"), new NoTransport(), grants.Add("b"), new ReadLeaseCounters(), _node, Links.Unobserved);
+        _queue = link.ReplicationQueue;
     }
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed class ReplicaQueueTests
         var patience = TimeSpan.FromSeconds(20);
         await source.WhenCalledAsync(1).WaitAsync(patience, TestContext.Current.CancellationToken);
         source.Release();
-        await _queue.EndAsync().WaitAsync(patience, TestContext.Current.CancellationToken);
+        await _queue.CloseAsync().WaitAsync(patience, TestContext.Current.CancellationToken);
 
         broken.Skipped.ShouldBe(3);
     }
@@ -104,7 +104,7 @@ public sealed class ReplicaQueueTests
         _queue.Add(source, Writes(1));
         _queue.Add(source, Writes(5));
 
-        Task ended = _queue.EndAsync();
+        Task ended = _queue.CloseAsync();
 
         ended.IsCompleted.ShouldBeFalse();
         source.Release();
@@ -115,37 +115,37 @@ public sealed class ReplicaQueueTests
     [Fact]
     public async Task Add_AfterTheEnd_TakesNothingAndTheEndStaysOver()
     {
-        await _queue.EndAsync();
+        await _queue.CloseAsync();
         var source = new HeldReplicaSource();
 
         _queue.Add(source, Writes(2));
 
         source.Skipped.ShouldBe(2);
         source.Calls.ShouldBeEmpty();
-        await _queue.EndAsync();
+        await _queue.CloseAsync();
     }
 
     private static ReplicaWrite[] Writes(int count, int length = 0) => [.. Enumerable.Range(0, count)
         .Select(i => new ReplicaWrite(new CacheKey($"key-{i}".PadRight(length, '.')), Version: 1))];
 
-    private sealed class BrokenSource : IReplicaSource
+    private sealed class BrokenSource : IReplicationSource
     {
         public int Skipped { get; private set; }
 
         public Task SendAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
             throw new InvalidOperationException("It should not throw.");
 
-        public Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
+        public Task<IReadOnlyList<ReplicaWrite>> SendHintsAsync(
             MemberLink replica, IReadOnlyList<ReplicaWrite> writes) => Task.FromResult(writes);
 
         public void Redirect(IReadOnlyList<ReplicaWrite> writes)
         {
         }
 
-        public void Redirect(SlotSet slots, ulong since)
+        public void Redirect(SlotSet slots, ulong minVersion)
         {
         }
 
-        public void Miss(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
+        public void QueueHints(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
     }
 }

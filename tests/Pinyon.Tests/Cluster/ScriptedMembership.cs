@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Tests.Cluster;
 
 /// <summary>A source of members that fails when the test says so.</summary>
-internal sealed class ScriptedMembership(MutableMembership inner) : IMembership
+internal sealed class ScriptedMembership(MutableMembership inner) : IMembershipProvider
 {
     public MembershipSnapshot Current => inner.Current;
 

@@ -10,17 +10,17 @@ public sealed class SlotGateTests
 
     private static readonly SlotSet Moved = SlotSet.All.Where(slot => slot == Slot);
 
-    private readonly SlotGate _gate = new();
+    private readonly SlotWriteBarrier _gate = new();
 
     [Fact]
-    public void Close_WithoutWrites_IsOverAtOnce() => _gate.CloseAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
+    public void Close_WithoutWrites_IsOverAtOnce() => _gate.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
 
     [Fact]
     public void Close_WithoutSlots_IsOverAtOnceWhateverIsUnderWay()
     {
         _gate.Enter(Slot);
 
-        _gate.CloseAsync(SlotSet.Empty).IsCompletedSuccessfully.ShouldBeTrue();
+        _gate.DrainAsync(SlotSet.Empty).IsCompletedSuccessfully.ShouldBeTrue();
     }
 
     [Fact]
@@ -29,7 +29,7 @@ public sealed class SlotGateTests
         int first = _gate.Enter(Slot);
         int second = _gate.Enter(Slot);
 
-        Task closed = _gate.CloseAsync(Moved);
+        Task closed = _gate.DrainAsync(Moved);
 
         closed.IsCompleted.ShouldBeFalse();
         _gate.Exit(Slot, first);
@@ -42,23 +42,23 @@ public sealed class SlotGateTests
     public async Task Close_WithWritesThatEnterLater_DoesNotWaitForThem()
     {
         int before = _gate.Enter(Slot);
-        Task closed = _gate.CloseAsync(Moved);
+        Task closed = _gate.DrainAsync(Moved);
         int after = _gate.Enter(Slot);
 
         _gate.Exit(Slot, before);
 
         await closed;
-        _gate.IsOpen(Slot, after).ShouldBeTrue();
+        _gate.IsCurrentEpoch(Slot, after).ShouldBeTrue();
         _gate.Exit(Slot, after);
     }
 
     [Fact]
     public async Task Close_AfterAClose_WaitsForTheWritesInBetween()
     {
-        await _gate.CloseAsync(Moved);
+        await _gate.DrainAsync(Moved);
         int epoch = _gate.Enter(Slot);
 
-        Task closed = _gate.CloseAsync(Moved);
+        Task closed = _gate.DrainAsync(Moved);
 
         closed.IsCompleted.ShouldBeFalse();
         _gate.Exit(Slot, epoch);
@@ -70,9 +70,9 @@ public sealed class SlotGateTests
     {
         int epoch = _gate.Enter(Slot + 1);
 
-        _gate.CloseAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
+        _gate.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
 
-        _gate.IsOpen(Slot + 1, epoch).ShouldBeTrue();
+        _gate.IsCurrentEpoch(Slot + 1, epoch).ShouldBeTrue();
         _gate.Exit(Slot + 1, epoch);
     }
 
@@ -80,11 +80,11 @@ public sealed class SlotGateTests
     public void IsOpen_OfAWriteThatEnteredBefore_IsFalseFromTheCloseOn()
     {
         int epoch = _gate.Enter(Slot);
-        _gate.IsOpen(Slot, epoch).ShouldBeTrue();
+        _gate.IsCurrentEpoch(Slot, epoch).ShouldBeTrue();
 
-        _ = _gate.CloseAsync(Moved);
+        _ = _gate.DrainAsync(Moved);
 
-        _gate.IsOpen(Slot, epoch).ShouldBeFalse();
+        _gate.IsCurrentEpoch(Slot, epoch).ShouldBeFalse();
         _gate.Exit(Slot, epoch);
     }
 
@@ -104,7 +104,7 @@ public sealed class SlotGateTests
         for (int change = 0; change < Changes; change++)
         {
             long now = Interlocked.Increment(ref view);
-            await _gate.CloseAsync(Moved).WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+            await _gate.DrainAsync(Moved).WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
             for (int writer = 0; writer < Writers; writer++)
             {
                 long inside = Volatile.Read(ref seen[writer * 16]);

@@ -11,38 +11,38 @@ public sealed class SlotStatesTests
     private static readonly SlotTable Two = TableOf("a", "b");
 
     [Theory]
-    [InlineData(SlotState.Held)]
-    [InlineData(SlotState.Awaited)]
+    [InlineData(SlotState.Serving)]
+    [InlineData(SlotState.Importing)]
     internal void FirstView_HoldsOrAwaitsWhatTheTableSays(SlotState first)
     {
         var states = new SlotStates(Two, Self, first);
 
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
-            states[slot].ShouldBe(Two.OwnerOf(slot) == Self ? first : SlotState.Others);
+            states[slot].ShouldBe(Two.OwnerOf(slot) == Self ? first : SlotState.Remote);
         }
     }
 
     [Fact]
     public void Slots_GivenAway_NameTheirNextHolder()
     {
-        var states = new SlotStates(Two, Self, SlotState.Held);
-        SlotSet some = SlotSet.All.Where(slot => slot % 3 == 0 && states.IsHeld(slot));
+        var states = new SlotStates(Two, Self, SlotState.Serving);
+        SlotSet some = SlotSet.All.Where(slot => slot % 3 == 0 && states.IsServing(slot));
         var other = new Member("b", "b:7946");
 
-        SlotStates after = states.With(some, SlotState.Given, other);
+        SlotStates after = states.With(some, SlotState.Migrated, other);
 
-        after.In(SlotState.Given).Slots().ShouldBe(some.Slots());
-        some.Slots().ShouldAllBe(slot => after.HolderOf(slot) == other);
-        states.In(SlotState.Given).IsEmpty.ShouldBeTrue("states do not change");
+        after.GetSlots(SlotState.Migrated).Slots().ShouldBe(some.Slots());
+        some.Slots().ShouldAllBe(slot => after.FindCurrentOwner(slot) == other);
+        states.GetSlots(SlotState.Migrated).IsEmpty.ShouldBeTrue("states do not change");
     }
 
     [Fact]
     public void Node_ThatIsNoMember_HoldsNothing()
     {
-        var states = new SlotStates(Two, self: -1, SlotState.Held);
+        var states = new SlotStates(Two, self: -1, SlotState.Serving);
 
-        Enumerable.Range(0, KeySlot.Count).ShouldAllBe(slot => !states.IsHeld(slot));
+        Enumerable.Range(0, KeySlot.Count).ShouldAllBe(slot => !states.IsServing(slot));
     }
 
     private static SlotTable TableOf(params string[] names) =>

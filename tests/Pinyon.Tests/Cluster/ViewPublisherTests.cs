@@ -11,12 +11,12 @@ public sealed class ViewPublisherTests
     public void Snapshot_WithOtherMembers_IsPublishedBetweenTheTwoCallsOfTheObserver() =>
         PublisherWorld.Run(async world =>
         {
-            ulong before = world.Views.Current.Ring;
+            ulong before = world.Views.Current.RingChecksum;
 
             await world.SetAsync(PublisherWorld.MembersOf("abcd"));
 
             world.Names.ShouldBe("abcd");
-            world.Told.ShouldBe([("changing", before), ("changed", world.Views.Current.Ring)]);
+            world.Told.ShouldBe([("changing", before), ("changed", world.Views.Current.RingChecksum)]);
         });
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class ViewPublisherTests
         world.Source.Delivery = delivery.Task;
         await world.SetAsync(PublisherWorld.MembersOf("a"));
         await world.SetAsync(PublisherWorld.MembersOf("abcd"));
-        await world.Views.CatchUpAsync();
+        await world.Views.RefreshAsync();
         ClusterView newest = world.Views.Current;
 
         delivery.SetResult();
@@ -63,13 +63,13 @@ public sealed class ViewPublisherTests
     [Fact]
     public void Links_OfMembersThatStay_AreTheSame() => PublisherWorld.Run(async world =>
     {
-        MemberLink b = world.Views.Current.Find("b")!;
+        MemberLink b = world.Views.Current.FindLink("b")!;
 
         await world.SetAsync(PublisherWorld.MembersOf("abd"));
 
-        world.Views.Current.Find("b").ShouldBeSameAs(b);
-        world.Views.Current.Find("c").ShouldBeNull();
-        world.Views.Current.Find("d").ShouldNotBeNull();
+        world.Views.Current.FindLink("b").ShouldBeSameAs(b);
+        world.Views.Current.FindLink("c").ShouldBeNull();
+        world.Views.Current.FindLink("d").ShouldNotBeNull();
         b.IsClosed.ShouldBeFalse();
     });
 
@@ -80,22 +80,22 @@ public sealed class ViewPublisherTests
     public void Link_OfAMemberWithAnotherInstanceOrAddress_IsAnother(string address, ulong instance, bool isSame) =>
         PublisherWorld.Run(async world =>
         {
-            MemberLink before = world.Views.Current.Find("b")!;
+            MemberLink before = world.Views.Current.FindLink("b")!;
             Member[] members = PublisherWorld.MembersOf("abc");
-            members[1] = new Member("b", address) { Instance = instance, Zone = "north" };
+            members[1] = new Member("b", address) { RunId = instance, Zone = "north" };
 
             await world.SetAsync(members);
 
-            MemberLink after = world.Views.Current.Find("b")!;
+            MemberLink after = world.Views.Current.FindLink("b")!;
             ReferenceEquals(before, after).ShouldBe(isSame);
             before.IsClosed.ShouldBe(!isSame);
-            world.Views.Retired.ShouldBe(isSame ? 0 : 1);
+            world.Views.RetiredLinkCount.ShouldBe(isSame ? 0 : 1);
         });
 
     [Fact]
     public void Link_OfAMemberThatLeft_IsClosedWhenNoRequestCanBeUnderWay() => PublisherWorld.Run(async world =>
     {
-        MemberLink left = world.Views.Current.Find("c")!;
+        MemberLink left = world.Views.Current.FindLink("c")!;
 
         await world.SetAsync(PublisherWorld.MembersOf("ab"));
 
@@ -104,7 +104,7 @@ public sealed class ViewPublisherTests
         world.Open.ShouldContain(left.Member, "its connections serve requests of the old view");
         await world.PassAsync(TimeSpan.FromMilliseconds(2));
         world.Open.ShouldBe(PublisherWorld.MembersOf("b"));
-        world.Views.Retired.ShouldBe(0);
+        world.Views.RetiredLinkCount.ShouldBe(0);
     });
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class ViewPublisherTests
 
         ClusterView view = world.Views.Current;
         view.Self.Name.ShouldBe("a");
-        Enumerable.Range(0, 16_384).ShouldAllBe(slot => view.IsMine(slot) == before.IsMine(slot)
-            && !view.IsOwner(slot) && view.LinkToOwner(slot) != null);
+        Enumerable.Range(0, 16_384).ShouldAllBe(slot => view.IsServing(slot) == before.IsServing(slot)
+            && !view.IsAssignedOwner(slot) && view.GetOwnerLink(slot) != null);
     });
 
     [Fact]
@@ -150,14 +150,14 @@ public sealed class ViewPublisherTests
     public void Member_InAnotherState_KeepsItsSlotsOrLosesThem(MemberState state, string owners) =>
         PublisherWorld.Run(async world =>
         {
-            ulong ring = world.Views.Current.Ring;
+            ulong ring = world.Views.Current.RingChecksum;
             Member[] members = PublisherWorld.MembersOf("abc");
             members[1] = members[1] with { State = state };
 
             await world.SetAsync(members);
 
             world.Names.ShouldBe(owners);
-            (world.Views.Current.Ring == ring).ShouldBe(owners.Length == 3);
+            (world.Views.Current.RingChecksum == ring).ShouldBe(owners.Length == 3);
             world.Views.Snapshot.Members.Length.ShouldBe(3, "the source's word is kept");
         });
 
@@ -172,13 +172,13 @@ public sealed class ViewPublisherTests
         await world.PassAsync(TimeSpan.FromMilliseconds(998));
         world.Source.Watches.ShouldBe(watches);
         world.Views.Current.ShouldBeSameAs(before);
-        world.Node.Counters.MembershipFaults.Value.ShouldBe(1);
-        world.Views.MembershipFault.ShouldBeOfType<InvalidOperationException>();
+        world.Node.Counters.MembershipErrors.Value.ShouldBe(1);
+        world.Views.LastMembershipError.ShouldBeOfType<InvalidOperationException>();
 
         world.List.Set(PublisherWorld.MembersOf("ab"));
         await world.PassAsync(TimeSpan.FromSeconds(2.1));
         world.Source.Watches.ShouldBe(watches + 3);
-        world.Node.Counters.MembershipFaults.Value.ShouldBe(3);
+        world.Node.Counters.MembershipErrors.Value.ShouldBe(3);
         world.Names.ShouldBe("ab");
 
         // The source ends in an exception with its next snapshot.
@@ -195,7 +195,7 @@ public sealed class ViewPublisherTests
     {
         world.Source.NextIsNull = true;
         await world.SetAsync(PublisherWorld.MembersOf("ab"));
-        world.Views.MembershipFault.ShouldNotBeNull().Message
+        world.Views.LastMembershipError.ShouldNotBeNull().Message
             .ShouldBe("The membership provider returned null from WatchAsync.");
         world.Names.ShouldBe("abc");
 
@@ -225,18 +225,18 @@ public sealed class ViewPublisherTests
         List<WeakReference> views = [];
         for (int round = 0; round < Tier.Size(usual: 150, full: 1000); round++)
         {
-            var joiner = new Member($"joiner-{round % 70}", "d.test:7946") { Instance = (ulong)round };
+            var joiner = new Member($"joiner-{round % 70}", "d.test:7946") { RunId = (ulong)round };
             await world.SetAsync([.. PublisherWorld.MembersOf("abc"), joiner]);
             views.Add(JoinedBy(world, joiner.Name, fresh: (ulong)round + 1));
             await world.SetAsync(PublisherWorld.MembersOf("abc"));
         }
 
         await world.PassAsync(PublisherWorld.RequestTimeout);
-        world.Views.Leases.Add("next");
+        world.Views.ReadLeases.Add("next");
 
         world.Open.ShouldBe(PublisherWorld.MembersOf("bc"), ignoreOrder: true);
-        world.Views.Retired.ShouldBe(0);
-        world.Views.Leases.Count.ShouldBe(3, "b, c and the next one");
+        world.Views.RetiredLinkCount.ShouldBe(0);
+        world.Views.ReadLeases.Count.ShouldBe(3, "b, c and the next one");
         world.Time.PendingTimers.ShouldBeLessThanOrEqualTo(1, "no round left a timer");
         GC.Collect();
         views.Count(view => view.IsAlive).ShouldBeLessThanOrEqualTo(2, "a view holds its links and 128 KB of slots");
@@ -257,13 +257,13 @@ public sealed class ViewPublisherTests
         world.Open.Count(member => member.Name == "d").ShouldBe(1);
         world.Holder = null;
         await world.PassAsync(PublisherWorld.RequestTimeout);
-        world.Views.Retired.ShouldBe(0, "it has no slots any more");
+        world.Views.RetiredLinkCount.ShouldBe(0, "it has no slots any more");
     });
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference JoinedBy(PublisherWorld world, string joiner, ulong fresh)
     {
-        world.Views.Current.Find(joiner)!.Granted.Ask(world.Node.Time.Now, fresh);
+        world.Views.Current.FindLink(joiner)!.GrantedLease.GrantOrRenew(world.Node.Time.Now, fresh);
         return new WeakReference(world.Views.Current);
     }
 }

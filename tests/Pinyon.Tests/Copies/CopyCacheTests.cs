@@ -11,8 +11,8 @@ public sealed class CopyCacheTests : IDisposable
 {
     private const ulong Ring = 1;
 
-    private readonly CopyCache _copies = new(bytes: 128 << 10);
-    private readonly HeldLeases _leases = new(new LeaseCounts());
+    private readonly NearCache _copies = new(bytes: 128 << 10);
+    private readonly HeldLeaseTracker _leases = new(new ReadLeaseCounters());
 
     public void Dispose() => _copies.Dispose();
 
@@ -27,8 +27,8 @@ public sealed class CopyCacheTests : IDisposable
         Encoding.ASCII.GetString(copy.Value.Span).ShouldBe("v");
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((3u, 11ul, 3900));
         _copies.Statistics.ShouldBe(
-            new CopyStatistics { Held = 1, Bytes = _copies.Statistics.Bytes, Gets = 1, Hits = 1, Evicted = 0 });
-        lease.IsUsed(5100).ShouldBeTrue();
+            new NearCacheStatistics { Entries = 1, Bytes = _copies.Statistics.Bytes, Gets = 1, Hits = 1, Evicted = 0 });
+        lease.WasRecentlyUsed(5100).ShouldBeTrue();
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class CopyCacheTests : IDisposable
         Keep("k", "v", lease);
         Keep("other", "v", lease);
 
-        _copies.Revoke(KeyOf("k"), now: 5100);
+        _copies.Invalidate(KeyOf("k"), now: 5100);
 
         Reads("k", lease).ShouldBeFalse();
         Reads("other", lease).ShouldBeTrue();
@@ -70,13 +70,13 @@ public sealed class CopyCacheTests : IDisposable
     public void Keep_OfAGetThatWasInFlightWhenItsKeyWasRevoked_KeepsNothing()
     {
         HeldLease lease = Lease(7);
-        long asked = _copies.LastRevocation;
+        long asked = _copies.LastInvalidation;
 
-        _copies.Revoke(KeyOf("k"), now: 5100);
+        _copies.Invalidate(KeyOf("k"), now: 5100);
         Keep("k", "old", lease, asked: asked);
 
         Reads("k", lease).ShouldBeFalse();
-        Keep("k", "new", lease, asked: _copies.LastRevocation);
+        Keep("k", "new", lease, asked: _copies.LastInvalidation);
         Reads("k", lease).ShouldBeTrue();
     }
 
@@ -84,15 +84,15 @@ public sealed class CopyCacheTests : IDisposable
     public void RevokeAll_EndsEveryCopyAndThoseInFlight()
     {
         HeldLease lease = Lease(7);
-        long asked = _copies.LastRevocation;
+        long asked = _copies.LastInvalidation;
         Keep("k", "v", lease);
 
-        _copies.RevokeAll();
+        _copies.InvalidateAll();
         Keep("other", "v", lease, asked: asked);
 
         Reads("k", lease).ShouldBeFalse();
         Reads("other", lease).ShouldBeFalse();
-        Keep("k", "new", lease, asked: _copies.LastRevocation);
+        Keep("k", "new", lease, asked: _copies.LastInvalidation);
         Reads("k", lease).ShouldBeTrue();
     }
 
@@ -106,8 +106,8 @@ public sealed class CopyCacheTests : IDisposable
         }
 
         _copies.Statistics.Bytes.ShouldBeLessThanOrEqualTo(128 << 10);
-        _copies.Statistics.Held.ShouldBeInRange(20, 250);
-        (_copies.Statistics.Held + _copies.Statistics.Evicted).ShouldBe(2000);
+        _copies.Statistics.Entries.ShouldBeInRange(20, 250);
+        (_copies.Statistics.Entries + _copies.Statistics.Evicted).ShouldBe(2000);
         Keep("large", new string('x', 9 << 10), lease);
         Reads("large", lease).ShouldBeFalse("no copy takes more than a sixteenth");
     }
@@ -127,7 +127,7 @@ public sealed class CopyCacheTests : IDisposable
         }
 
         long allocated = (GC.GetAllocatedBytesForCurrentThread() - before) / 100;
-        allocated.ShouldBeLessThanOrEqualTo(CopyStamp.Length + 1000 + 3 * IntPtr.Size);
+        allocated.ShouldBeLessThanOrEqualTo(NearCacheHeader.Length + 1000 + 3 * IntPtr.Size);
     }
 
     [Fact]
@@ -136,10 +136,10 @@ public sealed class CopyCacheTests : IDisposable
         HeldLease lease = Lease(7);
         for (int round = 0; round < 300; round++)
         {
-            long asked = _copies.LastRevocation;
+            long asked = _copies.LastInvalidation;
             Parallel.Invoke(
                 () => Keep("k", "old", lease, asked: asked),
-                () => _copies.Revoke(KeyOf("k"), now: 5100));
+                () => _copies.Invalidate(KeyOf("k"), now: 5100));
 
             Reads("k", lease).ShouldBeFalse($"round {round}");
         }
@@ -149,12 +149,12 @@ public sealed class CopyCacheTests : IDisposable
     public void RevokeAll_OvertakenByALaterOne_BringsNothingBack()
     {
         HeldLease lease = Lease(7);
-        _copies.RevokeAll();
-        long first = _copies.LastRevocation;
+        _copies.InvalidateAll();
+        long first = _copies.LastInvalidation;
         Keep("k", "v", lease, asked: first);   // asked after the first had counted itself
 
-        _copies.RevokeAll();
-        _copies.VoidUpTo(first);   // what the first still has to do
+        _copies.InvalidateAll();
+        _copies.InvalidateUpTo(first);   // what the first still has to do
 
         Reads("k", lease).ShouldBeFalse();
     }
@@ -162,14 +162,14 @@ public sealed class CopyCacheTests : IDisposable
     private static EntryKey KeyOf(string key) => new(Encoding.ASCII.GetBytes(key));
 
     private HeldLease Lease(ulong number) =>
-        _leases.Take(Ring, new LeaseGrant(number, 1000), sentAt: 5000, now: 5000)!;
+        _leases.ApplyGrant(Ring, new ReadLeaseGrant(number, 1000), sentAt: 5000, now: 5000)!;
 
     private void Keep(
         string key, string value, HeldLease lease, long? asked = null, long endsAt = 15_000, long expiresAt = 0) =>
-        _copies.Keep(
+        _copies.Add(
             KeyOf(key),
             new PeerResult(PeerStatus.Found, Encoding.ASCII.GetBytes(value), 3, 11),
-            new CopyStamp(lease.Id, asked ?? _copies.LastRevocation, expiresAt),
+            new NearCacheHeader(lease.Id, asked ?? _copies.LastInvalidation, expiresAt),
             endsAt,
             now: 5000);
 

@@ -45,7 +45,7 @@ internal sealed class CopyCluster : IAsyncDisposable
     /// <summary>A key that <c>a</c> owns.</summary>
     public CacheKey KeyOf(string prefix) => Enumerable.Range(0, 1000)
         .Select(i => new CacheKey($"{prefix}-{i}"))
-        .First(key => _nodes['a'].OwnerOf(key).Name == "a");
+        .First(key => _nodes['a'].GetOwner(key).Name == "a");
 
     /// <summary>Starts a node in the place of the one with that name, as a process that was started anew.</summary>
     public void Start(char name)
@@ -55,7 +55,7 @@ internal sealed class CopyCluster : IAsyncDisposable
         {
             Name = member.Name,
             Membership = new StaticMembership(Members),
-            Transport = Transport.From(member, Time),
+            Transport = Transport.CreateSender(member, Time),
             MemoryBytes = 4 << 20,
             TimeProvider = name == 'a' ? new WatchedTimeProvider(Time, () => OwnerLooksAtClock?.Invoke()) : Time,
             Groups = [_group],
@@ -69,12 +69,12 @@ internal sealed class CopyCluster : IAsyncDisposable
         Transport.Listen(member, node.Handler);
     }
 
-    public Group On(char name) => _nodes[name].Group(PinyonNodeOptions.DefaultGroup);
+    public CacheGroup On(char name) => _nodes[name].GetGroup(PinyonNodeOptions.DefaultGroup);
 
-    public CopyStatistics CopiesOn(char name) => On(name).Statistics.Copies;
+    public NearCacheStatistics CopiesOn(char name) => On(name).Statistics.NearCache;
 
     public async Task<string?> GetAsync(char name, CacheKey? key = null) =>
-        await On(name).TryGetAsync(key ?? Key, Cancellation) is { } entry
+        await On(name).GetIfPresentAsync(key ?? Key, Cancellation) is { } entry
             ? Encoding.ASCII.GetString(entry.Value.Span)
             : null;
 
@@ -100,11 +100,11 @@ internal sealed class CopyCluster : IAsyncDisposable
     }
 
     /// <summary>Whether it would, without asking the owner.</summary>
-    public bool HasCopy(char name) => _nodes[name].OwnerFor(PinyonNodeOptions.DefaultGroup).Copies!.TryRead(
-        _nodes[name].View, _nodes[name].View.Find("a")!, Key, out _);
+    public bool HasCopy(char name) => _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!.TryRead(
+        _nodes[name].View, _nodes[name].View.FindLink("a")!, Key, out _);
 
     public int Calls(char name, PeerOperation operation) =>
-        Transport.Calls(TestCluster.MemberNamed($"{name}"), operation);
+        Transport.GetRequestCount(TestCluster.MemberNamed($"{name}"), operation);
 
     /// <summary>Lets no answer to such a request leave until the result is completed.</summary>
     public TaskCompletionSource HoldReplies(PeerOperation operation)
@@ -124,10 +124,10 @@ internal sealed class CopyCluster : IAsyncDisposable
         return gate;
     }
 
-    public void Set(char name, InProcessLink link) => Transport.Set(TestCluster.MemberNamed($"{name}"), link);
+    public void Set(char name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed($"{name}"), link);
 
     /// <summary>Runs a test in which time goes on by itself while every task waits.</summary>
-    public void Run(Func<Task> test) => VirtualRun.Run(Time, TimeSpan.FromMinutes(1), async () =>
+    public void Run(Func<Task> test) => VirtualTimeContext.Run(Time, TimeSpan.FromMinutes(1), async () =>
     {
         await test();
         await DisposeAsync();   // while time goes on: nodes end what they have under way

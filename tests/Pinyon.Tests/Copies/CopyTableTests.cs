@@ -10,7 +10,7 @@ public sealed class CopyTableTests
     private const ulong B = 1;
     private const ulong C = 2;
 
-    private readonly CopyTable _table = new(bytes: 1 << 20);
+    private readonly TrackingTable _table = new(bytes: 1 << 20);
 
     [Fact]
     public void Write_OfACopiedKey_NamesAllWhoHoldIt()
@@ -37,7 +37,7 @@ public sealed class CopyTableTests
         GrantOften(B).ShouldBeFalse("the second write is under way");
         _table.EndWrite(Key, second);
 
-        _table.HoldersOf(Key, now: 300).ShouldBe(0ul);
+        _table.GetHolders(Key, now: 300).ShouldBe(0ul);
         GrantOften(B).ShouldBeTrue();
     }
 
@@ -47,19 +47,19 @@ public sealed class CopyTableTests
         Grant(B, now: 100);
         _table.BeginWrite(Key, now: 200);
 
-        _table.EndWrite(Key, ended: 0);
+        _table.EndWrite(Key, invalidatedHolders: 0);
 
-        _table.HoldersOf(Key, now: 300).ShouldBe(B);
+        _table.GetHolders(Key, now: 300).ShouldBe(B);
     }
 
     [Theory]
-    [InlineData(100 + EntryTimes.CopyLife + CopyRecord.Linger - 1, B)]
-    [InlineData(100 + EntryTimes.CopyLife + CopyRecord.Linger, 0)]
+    [InlineData(100 + ExpirationPolicy.MaxNearCacheLifetime + TrackingRecord.RetentionMilliseconds - 1, B)]
+    [InlineData(100 + ExpirationPolicy.MaxNearCacheLifetime + TrackingRecord.RetentionMilliseconds, 0)]
     public void Record_AfterItsCopiesHaveEnded_IsForgotten(long now, ulong holders)
     {
         Grant(B, now: 100);
 
-        _table.HoldersOf(Key, now).ShouldBe(holders);
+        _table.GetHolders(Key, now).ShouldBe(holders);
         _table.BeginWrite(Key, now).ShouldBe(holders);
     }
 
@@ -103,7 +103,7 @@ public sealed class CopyTableTests
     [Fact]
     public void Grant_WhenTheTableIsFull_IsRefusedUntilRecordsAreOver()
     {
-        var table = new CopyTable(bytes: 10 * CopyTable.RecordBytes);
+        var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord);
         for (ulong key = 0; key < 10; key++)
         {
             table.TryGrant(key, B, isHot: true, now: 5000).ShouldBeTrue();
@@ -112,7 +112,7 @@ public sealed class CopyTableTests
         table.TryGrant(10, B, isHot: true, now: 5000).ShouldBeFalse();
         table.TryGrant(9, C, isHot: true, now: 5000).ShouldBeTrue("known keys can have further holders");
         table.BeginWrite(10, now: 5000).ShouldBe(0ul);
-        table.EndWrite(10, ended: 0);
+        table.EndWrite(10, invalidatedHolders: 0);
         table.TryGrant(10, B, isHot: true, now: 16_000).ShouldBeTrue();
         table.Count.ShouldBe(1);
     }
@@ -123,13 +123,13 @@ public sealed class CopyTableTests
         Grant(B, now: 100, key: 1);
         Grant(C, now: 100, key: 2);
 
-        ulong holders = _table.BeginWriteOfAll(now: 200);
+        ulong holders = _table.BeginWriteAll(now: 200);
 
         holders.ShouldBe(B | C);
         GrantOften(B, key: 3).ShouldBeFalse();
-        _table.EndWriteOfAll(holders);
-        _table.HoldersOf(1, now: 300).ShouldBe(0ul);
-        _table.HoldersOf(2, now: 300).ShouldBe(0ul);
+        _table.EndWriteAll(holders);
+        _table.GetHolders(1, now: 300).ShouldBe(0ul);
+        _table.GetHolders(2, now: 300).ShouldBe(0ul);
         GrantOften(B, key: 3).ShouldBeTrue();
     }
 

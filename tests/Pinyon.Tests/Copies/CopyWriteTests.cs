@@ -9,7 +9,7 @@ public sealed class CopyWriteTests
     private const ulong Holder = 2;
 
     private readonly PeerItem[] _items = [new("k")];
-    private readonly CopyTable _table = new(bytes: 100 * CopyTable.RecordBytes);
+    private readonly TrackingTable _table = new(bytes: 100 * TrackingTable.BytesPerRecord);
 
     [Theory]
     [InlineData(true, Holder)]   // some may have missed it: the next write revokes there too
@@ -17,7 +17,7 @@ public sealed class CopyWriteTests
     public void Write_GivenUpOrApplied_LeavesThoseWhoWereNotTold(bool isGivenUp, ulong holders)
     {
         Grant().ShouldBeTrue();
-        var write = CopyWrite.Of(_table, _items, now: 100);
+        var write = NearCacheWriteScope.Begin(_table, _items, now: 100);
         write.Holders.ShouldBe(Holder);
         Grant().ShouldBeFalse();
 
@@ -30,7 +30,7 @@ public sealed class CopyWriteTests
             write.Dispose();
         }
 
-        _table.HoldersOf(_items[0].Key.Hash, now: 100).ShouldBe(holders);
+        _table.GetHolders(_items[0].Key.Hash, now: 100).ShouldBe(holders);
         Enumerable.Range(0, 4).Any(_ => Grant()).ShouldBeTrue("it is over, and reads buy back what it cost");
     }
 

@@ -82,13 +82,13 @@ public sealed class GroupCopiesTests : IAsyncDisposable
     {
         Take(leaseTime: 1000, timeToLive: 0, copyFor: 10_000, lease: 7);
         _cluster.Advance(500);
-        ulong ring = View.Slots.Fingerprint;
+        ulong ring = View.Slots.RingChecksum;
 
-        Held.Take(
-            new CopyRequest(SentAt: 501, 0),
+        Held.ProcessReply(
+            new NearCacheRequest(SentAt: 501, 0),
             Owner,
-            new PeerRequest(PeerOperation.Renew, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
-            new PeerReply(ring + otherRing, 0, [], Lease: 7, LeaseTime: 1000));
+            new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
+            new PeerReply(ring + otherRing, 0, [], LeaseId: 7, LeaseMilliseconds: 1000));
 
         _cluster.Advance(500);
         Reads(out _).ShouldBe(isGood);
@@ -97,30 +97,30 @@ public sealed class GroupCopiesTests : IAsyncDisposable
     [Fact]
     public void Request_ThatIsFinal_AsksForNoCopies()
     {
-        var header = new PeerHeader(View.Slots.Fingerprint, 0, Final: true, NotAfter: 0);
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: true, NotAfter: 0);
 
-        Held.Begin(View, Owner, ref header).ShouldBe(default);
+        Held.PrepareRequest(View, Owner, ref header).ShouldBe(default);
 
-        (header.Holder, header.AsksLease).ShouldBe(("", false));
+        (header.LeaseHolder, header.RequestsLease).ShouldBe(("", false));
     }
 
-    private GroupCopies Held => _cluster['b'].OwnerFor(PinyonNodeOptions.DefaultGroup).Copies!;
+    private NearCacheCoordinator Held => _cluster['b'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!;
 
     private ClusterView View => _cluster['b'].View;
 
-    private MemberLink Owner => View.Find("a")!;
+    private MemberLink Owner => View.FindLink("a")!;
 
     private PeerItem Item => new(_cluster.Key);
 
     private void Take(
         long leaseTime, long timeToLive, long copyFor, ulong lease, ulong otherRing = 0, double underWay = 0)
     {
-        var header = new PeerHeader(View.Slots.Fingerprint, 0, Final: false, NotAfter: 0);
-        CopyRequest sent = Held.Begin(View, Owner, ref header);
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: false, NotAfter: 0);
+        NearCacheRequest sent = Held.PrepareRequest(View, Owner, ref header);
         _cluster.Advance(underWay);
-        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive) { CopyFor = copyFor };
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive) { NearCacheMilliseconds = copyFor };
         var request = new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [Item]);
-        Held.Take(sent, Owner, request, new PeerReply(header.Ring + otherRing, 0, [result], lease, leaseTime));
+        Held.ProcessReply(sent, Owner, request, new PeerReply(header.RingChecksum + otherRing, 0, [result], lease, leaseTime));
     }
 
     private bool Reads(out PeerResult copy) =>

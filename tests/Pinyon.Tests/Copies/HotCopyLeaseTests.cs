@@ -23,8 +23,8 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await _cluster.CopyAsync('b');
         _cluster.Advance(500);
 
-        CacheEntry copy = (await _cluster.On('b').TryGetAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
-        CacheEntry entry = (await _cluster.On('a').TryGetAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
+        CacheEntry copy = (await _cluster.On('b').GetIfPresentAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
+        CacheEntry entry = (await _cluster.On('a').GetIfPresentAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
 
         _cluster.Calls('a', PeerOperation.Get).ShouldBe(1);
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((entry.Flags, entry.Version, entry.TimeToLive));
@@ -66,7 +66,7 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         }
 
         (await _cluster.AnswersFromACopyAsync('b', other)).ShouldBeTrue("the same lease");
-        _cluster.Calls('a', PeerOperation.Renew).ShouldBeInRange(20, 27);
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBeInRange(20, 27);
         _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
     }
 
@@ -75,10 +75,10 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.CopyAsync('b');
-        _cluster.Set('a', InProcessLink.Refused);
+        _cluster.Set('a', InProcessLinkState.Refused);
         _cluster.Advance(1100);
-        _cluster.Set('a', InProcessLink.Up);
-        (await _cluster['b'].View.Find("a")!.AnswersNowAsync()).ShouldBeTrue();
+        _cluster.Set('a', InProcessLinkState.Up);
+        (await _cluster['b'].View.FindLink("a")!.AnswersNowAsync()).ShouldBeTrue();
 
         _cluster['b'].Statistics.LeasesLost.ShouldBe(1);
         for (int i = 0; i < 9; i++)
@@ -102,9 +102,9 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await get;
 
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
-        _cluster.Set('a', InProcessLink.Refused);
+        _cluster.Set('a', InProcessLinkState.Refused);
         _cluster.Advance(45);
-        _cluster.Set('a', InProcessLink.Up);
+        _cluster.Set('a', InProcessLinkState.Up);
 
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse("a second after sending");
     }
@@ -114,12 +114,12 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.CopyAsync('b');
-        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Renew);
+        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.RenewReadLease);
         _cluster.Advance(400);
-        _cluster.Calls('a', PeerOperation.Renew).ShouldBe(1);
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(1);
         _cluster.Advance(300);
         answer.SetResult();
-        _cluster.Set('a', InProcessLink.Refused);
+        _cluster.Set('a', InProcessLinkState.Refused);
 
         _cluster.Advance(680);
         _cluster.HasCopy('b').ShouldBeTrue("renewed");
@@ -130,18 +130,18 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
     [Fact]
     public void Lease_AtItsOwner_IsCountedFromAnswering()
     {
-        LeaseGrants granted = _cluster['a'].Views.Leases;
-        var header = new PeerHeader(_cluster['a'].Ring, 0, Final: false, 0) { Holder = "b", AsksLease = true };
+        ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
 
-        GrantedLease? lease = granted.Begin(_cluster['a'].View, request);
+        GrantedLease? lease = granted.BeginRequest(_cluster['a'].View, request);
         _cluster.Advance(600);
-        LeaseGrant answered = granted.End(lease, request);
+        ReadLeaseGrant answered = granted.EndRequest(lease, request);
         _cluster.Advance(600);
-        granted.Begin(_cluster['a'].View, request);
+        granted.BeginRequest(_cluster['a'].View, request);
 
-        granted.End(lease, request).ShouldBe(answered, "it lasts, and goes on");
+        granted.EndRequest(lease, request).ShouldBe(answered, "it lasts, and goes on");
     }
 
     [Fact]
@@ -187,13 +187,13 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         });
         await cluster.On('a').GetAsync(cluster.Key, Cancellation);
         cluster.Advance(1000);
-        var header = new PeerHeader(cluster['a'].Ring, 0, Final: false, 0) { Holder = "b", AsksLease = true };
+        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
         PeerItem[] items = [new(cluster.Key)];
 
-        PeerReply reply = await cluster['a'].Handler.AnswerAsync(
+        PeerReply reply = await cluster['a'].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, items), Cancellation);
 
-        reply.Results[0].CopyFor.ShouldBe(2000);
+        reply.Results[0].NearCacheMilliseconds.ShouldBe(2000);
     }
 
     [Theory]
@@ -206,13 +206,13 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         PeerReply refused = await AskOwnerAsync(
             PeerOperation.Get,
             new PeerItem(_cluster.Key),
-            header => isFinal ? header with { Final = true } : header with { Ring = header.Ring + 1 });
+            header => isFinal ? header with { IsFinal = true } : header with { RingChecksum = header.RingChecksum + 1 });
         PeerReply granted = await AskOwnerAsync(PeerOperation.Get, new PeerItem(_cluster.Key), header => header);
 
-        (refused.Lease, refused.LeaseTime, refused.Results[0].CopyFor).ShouldBe((0ul, 0, 0));
+        (refused.LeaseId, refused.LeaseMilliseconds, refused.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
         refused.Results[0].Status.ShouldBe(PeerStatus.Found);
-        granted.Lease.ShouldNotBe(0ul);
-        (granted.LeaseTime, granted.Results[0].CopyFor).ShouldBe((1000, 10_000));
+        granted.LeaseId.ShouldNotBe(0ul);
+        (granted.LeaseMilliseconds, granted.Results[0].NearCacheMilliseconds).ShouldBe((1000, 10_000));
     }
 
     [Fact]
@@ -221,9 +221,9 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await _cluster.SetAsync('a', "one");
 
         PeerReply reply = await AskOwnerAsync(
-            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { AsksLease = false });
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { RequestsLease = false });
 
-        (reply.Lease, reply.Results[0].CopyFor).ShouldBe((0ul, 0));
+        (reply.LeaseId, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0));
         _cluster.CopiesOn('a').Granted.ShouldBe(0);
     }
 
@@ -233,9 +233,9 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await _cluster.SetAsync('a', "one");
 
         PeerReply reply = await AskOwnerAsync(
-            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { Holder = "nobody" });
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { LeaseHolder = "nobody" });
 
-        (reply.Lease, reply.Results[0].CopyFor).ShouldBe((0ul, 0));
+        (reply.LeaseId, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0));
     }
 
     [Fact]
@@ -260,15 +260,15 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         await _cluster.GetAsync('a');
         await _cluster.GetAsync('a');
 
-        CopyStatistics copies = _cluster.CopiesOn('a');
-        (copies.Held, copies.Hits, copies.Granted).ShouldBe((0, 0, 0));
+        NearCacheStatistics copies = _cluster.CopiesOn('a');
+        (copies.Entries, copies.Hits, copies.Granted).ShouldBe((0, 0, 0));
     }
 
     private async Task<PeerReply> AskOwnerAsync(
         PeerOperation operation, PeerItem item, Func<PeerHeader, PeerHeader> change)
     {
-        var header = new PeerHeader(_cluster['a'].Ring, 0, Final: false, 0) { Holder = "b", AsksLease = true };
-        return await _cluster['a'].Handler.AnswerAsync(
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
+        return await _cluster['a'].Handler.HandleAsync(
             new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, change(header), [item]), Cancellation);
     }
 }

@@ -77,7 +77,7 @@ public sealed class HotCopyUpdateTests : IAsyncDisposable
     private async Task UpdateAsync(string update)
     {
         var one = new CacheValue("1"u8.ToArray());
-        Group group = _cluster.On('c');
+        CacheGroup group = _cluster.On('c');
         switch (update)
         {
             case "increment":

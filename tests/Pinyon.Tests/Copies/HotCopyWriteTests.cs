@@ -21,7 +21,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     public async Task Set_ThroughAnyNode_EndsAllCopiesBeforeItIsAppliedAndAcknowledged(char writer)
     {
         await CopyEverywhereAsync();
-        TaskCompletionSource revoke = _cluster.HoldRequests(PeerOperation.Revoke);
+        TaskCompletionSource revoke = _cluster.HoldRequests(PeerOperation.Invalidate);
 
         Task set = _cluster.SetAsync(writer, "new");
 
@@ -63,7 +63,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
                 await _cluster.On('c').RemoveByTagAsync("tag", cancellation);
                 break;
             case "set if it has its version":
-                ulong version = (await _cluster.On('b').TryGetAsync(_cluster.Key, cancellation))!.Value.Version;
+                ulong version = (await _cluster.On('b').GetIfPresentAsync(_cluster.Key, cancellation))!.Value.Version;
                 await _cluster.On('b').TrySetAsync(
                     _cluster.Key, new CacheValue("new"u8.ToArray()), WriteCondition.IfVersion(version), cancellation);
                 expected = "new";
@@ -83,10 +83,10 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     public void Clear_ThatTheOwnerLearnsOfLater_EndsAllCopiesBeforeItIsApplied() => _cluster.Run(async () =>
     {
         await CopyEverywhereAsync();
-        TaskCompletionSource revoke = _cluster.HoldRequests(PeerOperation.Revoke);
+        TaskCompletionSource revoke = _cluster.HoldRequests(PeerOperation.Invalidate);
         ulong floor = HybridClock.Add(_cluster['b'].Handler.Hello.Clock, TimeSpan.FromMilliseconds(1));
 
-        _cluster['a'].Handler.Cleared(new PeerFloors(PinyonNodeOptions.DefaultGroup, floor, 0, []));
+        _cluster['a'].Handler.OnWatermarksReceived(new GroupWatermarks(PinyonNodeOptions.DefaultGroup, floor, 0, []));
 
         (await _cluster.GetAsync('a')).ShouldBe("old", "hidden while copies may be read");
         revoke.SetResult();
@@ -98,7 +98,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     public async Task Set_WhileItTellsItsHolders_GrantsNobodyACopy()
     {
         await CopyEverywhereAsync();
-        TaskCompletionSource revoked = _cluster.HoldReplies(PeerOperation.Revoke);
+        TaskCompletionSource revoked = _cluster.HoldReplies(PeerOperation.Invalidate);
 
         Task set = _cluster.SetAsync('a', "new");
         (await _cluster.GetAsync('b')).ShouldBe("old", "its copy was revoked, so it asks the owner");
@@ -154,7 +154,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
             await _cluster.SetAsync('a', "old", key: key);
             for (int i = 0; i < reads; i++)
             {
-                await _cluster['a'].Handler.AnswerAsync(GetOf(key), TestContext.Current.CancellationToken);
+                await _cluster['a'].Handler.HandleAsync(GetOf(key), TestContext.Current.CancellationToken);
             }
 
             Task get = Task.CompletedTask;
@@ -186,7 +186,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         Task<string?> get = _cluster.GetAsync('b');
 
         await _cluster.SetAsync('a', "new");
-        _cluster.Calls('b', PeerOperation.Revoke).ShouldBe(1, "the grant in flight counts as a holder");
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBe(1, "the grant in flight counts as a holder");
         answer.SetResult();
 
         (await get).ShouldBe("old", "it began before the write");
@@ -214,7 +214,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.CopyAsync('b');
-        _cluster.Set('b', InProcessLink.Silent);
+        _cluster.Set('b', InProcessLinkState.Silent);
 
         Task set = _cluster.SetAsync('a', "new");
         int answeredOld = 0;
@@ -229,7 +229,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         answeredOld.ShouldBeInRange(900, waited - 1, "its own clock ends its copy before the write is applied");
         waited.ShouldBeInRange(1000, 1400, "a lease, and a third for the answer");
         _cluster['a'].Statistics.LeaseWaits.ShouldBe(1);
-        _cluster.Set('b', InProcessLink.Up);
+        _cluster.Set('b', InProcessLinkState.Up);
         (await _cluster.GetAsync('b')).ShouldBe("new");
     });
 
@@ -238,18 +238,18 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.CopyAsync('b');
-        _cluster.Set('b', InProcessLink.Refused);
+        _cluster.Set('b', InProcessLinkState.Refused);
         Task set = _cluster.SetAsync('a', "new");
         set.IsCompleted.ShouldBeFalse();
         _cluster.Advance(1010);
         await set;
-        _cluster.Set('b', InProcessLink.Up);
+        _cluster.Set('b', InProcessLinkState.Up);
 
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse();
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse("barred");
-        _cluster.Set('b', InProcessLink.Refused);
+        _cluster.Set('b', InProcessLinkState.Refused);
         await _cluster.SetAsync('a', "newer");
-        _cluster.Set('b', InProcessLink.Up);
+        _cluster.Set('b', InProcessLinkState.Up);
         _cluster.Advance(10_000);
 
         for (int i = 0; i < 4; i++)
@@ -265,17 +265,17 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.CopyAsync('b');
-        _cluster.Set('b', InProcessLink.Refused);
+        _cluster.Set('b', InProcessLinkState.Refused);
         ulong soon = HybridClock.Add(new HybridClock(_cluster.Time).Now, TimeSpan.FromMilliseconds(500));
-        var header = new PeerHeader(_cluster['a'].Ring, 0, Final: false, NotAfter: soon);
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: soon);
         PeerItem item = new(_cluster.Key, "late"u8.ToArray());
-        ValueTask<PeerReply> set = _cluster['a'].Handler.AnswerAsync(
+        ValueTask<PeerReply> set = _cluster['a'].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [item]),
             TestContext.Current.CancellationToken);
 
         _cluster.Advance(1010);
 
-        (await set).Results[0].Status.ShouldBe(PeerStatus.Late);
+        (await set).Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
         (await _cluster.GetAsync('a')).ShouldBe("old");
     }
 
@@ -290,7 +290,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
             (await _cluster.GetAsync('b')).ShouldBe($"value {i} again");
         }
 
-        _cluster.Calls('b', PeerOperation.Revoke).ShouldBeLessThanOrEqualTo(3);
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBeLessThanOrEqualTo(3);
     }
 
     [Fact]
@@ -304,7 +304,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         }
 
         var time = new MonotonicTime(_cluster.Time);
-        _cluster.HoldRequests(PeerOperation.Revoke);
+        _cluster.HoldRequests(PeerOperation.Invalidate);
         Task first = _cluster.SetAsync('a', "new", key: keys[0]);
         await _cluster.PassAsync(200);
         long began = time.Now;
@@ -327,7 +327,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         }
 
         int calls = 0;
-        _cluster.Transport.BeforeDelivery = (_, request) => request.Operation is not PeerOperation.Revoke
+        _cluster.Transport.BeforeDelivery = (_, request) => request.Operation is not PeerOperation.Invalidate
             ? ValueTask.CompletedTask
             : new ValueTask(++calls == 1 ? _cluster.PassAsync(320) : new TaskCompletionSource().Task);
         var time = new MonotonicTime(_cluster.Time);
@@ -343,7 +343,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     private PeerRequest GetOf(CacheKey key) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].Ring, 0, Final: false, NotAfter: 0) { Holder = "b", AsksLease = true },
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0) { LeaseHolder = "b", RequestsLease = true },
         [new PeerItem(key)]);
 
     private async Task CopyEverywhereAsync()

@@ -28,7 +28,7 @@ public sealed class HotKeyTests : IAsyncDisposable
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
         (await _cluster.AnswersFromACopyAsync('b', cold)).ShouldBeFalse();
         _cluster.Calls('a', PeerOperation.Get).ShouldBeLessThan(3000, "copied after a second or two");
-        _cluster.CopiesOn('b').Held.ShouldBe(1);
+        _cluster.CopiesOn('b').Entries.ShouldBe(1);
         _cluster.CopiesOn('b').Hits.ShouldBeGreaterThan(2000);
         _cluster.CopiesOn('b').Gets.ShouldBeGreaterThanOrEqualTo(_cluster.CopiesOn('b').Hits);
         _cluster.CopiesOn('a').Granted.ShouldBe(1);

@@ -12,7 +12,7 @@ public sealed class HotKeysTests : IDisposable
     [Fact]
     public void Measured_KeyReadMoreOftenThanTheThreshold_IsHotAndCoolsDown()
     {
-        var hot = new HotKeys(_store, threshold: 100);
+        var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         Write("hot");
         Write("cold");
         ulong key = Hash("hot");
@@ -38,7 +38,7 @@ public sealed class HotKeysTests : IDisposable
     [Fact]
     public void Mark_OfAWriter_CountsAtOnceUntilItIsTakenBack()
     {
-        var hot = new HotKeys(_store, threshold: 100);
+        var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
 
         hot.Mark(7, isHot: true);
 
@@ -51,7 +51,7 @@ public sealed class HotKeysTests : IDisposable
     [Fact]
     public void Mark_OfTooManyKeys_ForgetsTheOldest()
     {
-        var hot = new HotKeys(_store, threshold: 100);
+        var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         for (ulong key = 0; key < 1500; key++)
         {
             hot.Mark(key, isHot: true);
@@ -65,7 +65,7 @@ public sealed class HotKeysTests : IDisposable
     [Fact]
     public void Mark_TakenBackAndGivenAgain_IsAsYoungAsTheLastOne()
     {
-        var hot = new HotKeys(_store, threshold: 100);
+        var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         hot.Mark(7, isHot: true);
         hot.Mark(7, isHot: false);
         for (ulong key = 1000; key < 2000; key++)
@@ -85,7 +85,7 @@ public sealed class HotKeysTests : IDisposable
 
     [Fact]
     public void Threshold_OfZero_MakesEveryKeyHot() =>
-        new HotKeys(_store, threshold: 0).Contains(7).ShouldBeTrue();
+        new HotKeyTracker(_store, minReadsPerSecond: 0).Contains(7).ShouldBeTrue();
 
     private static byte[] Bytes(string key) => System.Text.Encoding.ASCII.GetBytes(key);
 

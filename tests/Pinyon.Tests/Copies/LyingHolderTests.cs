@@ -19,7 +19,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
 
         PeerReply reply = await GetAsync(holder: "a");
 
-        (reply.Lease, reply.LeaseTime, reply.Results[0].CopyFor).ShouldBe((0ul, 0, 0));
+        (reply.LeaseId, reply.LeaseMilliseconds, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
         _cluster.SetAsync('a', "two").IsCompletedSuccessfully.ShouldBeTrue();
         _cluster['a'].Statistics.LeaseWaits.ShouldBe(0);
     }
@@ -29,10 +29,10 @@ public sealed class LyingHolderTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "one");
 
-        (await GetAsync(holder: "c")).Lease.ShouldNotBe(0ul);
+        (await GetAsync(holder: "c")).LeaseId.ShouldNotBe(0ul);
 
         _cluster.SetAsync('a', "two").IsCompletedSuccessfully.ShouldBeTrue();
-        _cluster.Calls('c', PeerOperation.Revoke).ShouldBe(1);
+        _cluster.Calls('c', PeerOperation.Invalidate).ShouldBe(1);
         _cluster['a'].Statistics.LeaseWaits.ShouldBe(0);
     }
 
@@ -41,7 +41,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
     {
         string[] names = [.. Enumerable.Range(0, 1000).Select(i => $"liar-{i}"), "A", "b ", " ", "b\0", "B", "a", "b"];
 
-        names.Where(name => _cluster['a'].Views.Leases.Begin(_cluster['a'].View, Request(name)) is not null)
+        names.Where(name => _cluster['a'].Views.ReadLeases.BeginRequest(_cluster['a'].View, Request(name)) is not null)
             .ShouldBe(["b"]);
     }
 
@@ -52,7 +52,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
 
         PeerReply reply = await GetAsync(holder: "");
 
-        (reply.Lease, reply.LeaseTime, reply.Results[0].CopyFor).ShouldBe((0ul, 0, 0));
+        (reply.LeaseId, reply.LeaseMilliseconds, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
         reply.Results[0].Status.ShouldBe(PeerStatus.Found);
     }
 
@@ -64,13 +64,13 @@ public sealed class LyingHolderTests : IAsyncDisposable
         {
             TimeToIdle = long.MaxValue,
         };
-        var header = new PeerHeader(_cluster['a'].Ring, 0, Final: false, NotAfter: ulong.MaxValue);
-        await _cluster['a'].Handler.AnswerAsync(
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        await _cluster['a'].Handler.HandleAsync(
             get with { Operation = PeerOperation.Set, Header = header, Items = [item] }, Cancellation);
 
         foreach (char node in "abcabc")   // the second time from copies
         {
-            CacheEntry? entry = await _cluster.On(node).TryGetAsync(_cluster.Key, Cancellation);
+            CacheEntry? entry = await _cluster.On(node).GetIfPresentAsync(_cluster.Key, Cancellation);
             entry.ShouldNotBeNull().TimeToLive.ShouldNotBeNull().ShouldBeGreaterThan(TimeSpan.FromDays(365));
         }
 
@@ -82,11 +82,11 @@ public sealed class LyingHolderTests : IAsyncDisposable
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.CopyAsync('b');
-        PeerRequest revoke = Request("") with { Operation = PeerOperation.Revoke };
+        PeerRequest revoke = Request("") with { Operation = PeerOperation.Invalidate };
 
-        await _cluster['b'].Handler.AnswerAsync(revoke, Cancellation);
-        await _cluster['b'].Handler.AnswerAsync(revoke with { Group = "unheard of" }, Cancellation);
-        await _cluster['b'].Handler.AnswerAsync(revoke with { Items = [] }, Cancellation);
+        await _cluster['b'].Handler.HandleAsync(revoke, Cancellation);
+        await _cluster['b'].Handler.HandleAsync(revoke with { Group = "unheard of" }, Cancellation);
+        await _cluster['b'].Handler.HandleAsync(revoke with { Items = [] }, Cancellation);
 
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse();
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
@@ -98,7 +98,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
         await _cluster.SetAsync('a', "one");
         await _cluster.CopyAsync('b');
         _cluster.Transport.Listen(TestCluster.MemberNamed("b"), new ScriptedPeer(request => new PeerReply(
-            request.Header.Ring, request.Header.Clock, [new PeerResult(PeerStatus.NotFound)])));
+            request.Header.RingChecksum, request.Header.Clock, [new PeerResult(PeerStatus.NotFound)])));
 
         await _cluster.SetAsync('a', "two");
 
@@ -108,9 +108,9 @@ public sealed class LyingHolderTests : IAsyncDisposable
     private PeerRequest Request(string holder) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].Ring, 0, Final: false, NotAfter: 0) { Holder = holder, AsksLease = true },
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0) { LeaseHolder = holder, RequestsLease = true },
         [new PeerItem(_cluster.Key)]);
 
     private ValueTask<PeerReply> GetAsync(string holder) =>
-        _cluster['a'].Handler.AnswerAsync(Request(holder), Cancellation);
+        _cluster['a'].Handler.HandleAsync(Request(holder), Cancellation);
 }

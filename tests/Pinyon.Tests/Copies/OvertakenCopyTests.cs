@@ -33,8 +33,8 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         await LoadAsync(text);
 
         (await _cluster.GetAsync('b')).ShouldBe(text);
-        _cluster.Calls('b', PeerOperation.Revoke).ShouldBe(1);
-        _cluster.Calls('c', PeerOperation.Revoke).ShouldBe(0);
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBe(1);
+        _cluster.Calls('c', PeerOperation.Invalidate).ShouldBe(0);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         await LoadAsync("one");
         await _cluster.CopyAsync('b');
         await EvictAsync();
-        _cluster.HoldRequests(PeerOperation.Revoke);
+        _cluster.HoldRequests(PeerOperation.Invalidate);
 
         await LoadAsync("two");
 
@@ -80,7 +80,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         await LoadAsync("one");
         await _cluster.CopyAsync('b');
         await EvictAsync();
-        _cluster.HoldRequests(PeerOperation.Revoke);
+        _cluster.HoldRequests(PeerOperation.Invalidate);
         await LoadAsync("two");
 
         await _cluster['a'].DisposeAsync().AsTask().WaitAsync(ScriptedLoader.Patience, Cancellation);

@@ -7,7 +7,7 @@ public sealed class EntryFloorsTests
 {
     private const int MaxTags = 4096;
 
-    private readonly EntryFloors _floors = new(bytes: MaxTags * EntryFloors.TagBytes);
+    private readonly InvalidationWatermarks _floors = new(bytes: MaxTags * InvalidationWatermarks.BytesPerTag);
 
     [Fact]
     public void GroupFloor_HidesWhatIsNotAboveIt()
@@ -38,10 +38,10 @@ public sealed class EntryFloorsTests
     {
         _floors.RaiseSlots(SlotSet.Of([7, 16_383]), 10);
 
-        _floors.Hides(10, slot: 7, tags: default).ShouldBeTrue();
-        _floors.Hides(10, slot: 16_383, tags: default).ShouldBeTrue();
-        _floors.Hides(11, slot: 7, tags: default).ShouldBeFalse();
-        _floors.Hides(10, slot: 8, tags: default).ShouldBeFalse();
+        _floors.IsInvalidated(10, slot: 7, tags: default).ShouldBeTrue();
+        _floors.IsInvalidated(10, slot: 16_383, tags: default).ShouldBeTrue();
+        _floors.IsInvalidated(11, slot: 7, tags: default).ShouldBeFalse();
+        _floors.IsInvalidated(10, slot: 8, tags: default).ShouldBeFalse();
     }
 
     [Fact]
@@ -59,7 +59,7 @@ public sealed class EntryFloorsTests
         Hides(MaxTags / 4, TagOf(-1)).ShouldBeTrue();
         Hides((MaxTags / 4) + 1, TagOf(-1)).ShouldBeFalse();
         Hides(1).ShouldBeFalse();
-        (_floors.Merged, _floors.Tags).ShouldBe((MaxTags / 4, MaxTags - (MaxTags / 4) + 1));
+        (_floors.MergedCount, _floors.TagCount).ShouldBe((MaxTags / 4, MaxTags - (MaxTags / 4) + 1));
     }
 
     [Fact]
@@ -69,11 +69,11 @@ public sealed class EntryFloorsTests
         Raise(2, 20);
         Raise(3, 30);
 
-        _floors.Forget(swept: 20, old: 10);
+        _floors.DropTagWatermarks(sweptVersion: 20, agedVersion: 10);
 
         Hides(1, TagOf(1)).ShouldBeFalse("it was swept, and a tombstone's life has passed");
         Hides(1, TagOf(2)).ShouldBeTrue("it is too young");
-        _floors.Forget(swept: 20, old: 30);
+        _floors.DropTagWatermarks(sweptVersion: 20, agedVersion: 30);
         Hides(1, TagOf(2)).ShouldBeFalse();
         Hides(1, TagOf(3)).ShouldBeTrue("it was not swept");
     }
@@ -84,16 +84,16 @@ public sealed class EntryFloorsTests
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
         Hides(1, TagOf(-1)).ShouldBeTrue();
 
-        _floors.Forget(swept: MaxTags / 4, old: ulong.MaxValue);
+        _floors.DropTagWatermarks(sweptVersion: MaxTags / 4, agedVersion: ulong.MaxValue);
 
         Hides(1, TagOf(-1)).ShouldBeFalse();
     }
 
     private void Raise(int tag, ulong version) => _floors.RaiseTag(BitConverter.GetBytes(tag), version);
 
-    private static byte[] TagOf(int tag) => TagList.Of([new ReadOnlyMemory<byte>(BitConverter.GetBytes(tag))]);
+    private static byte[] TagOf(int tag) => TagList.Encode([new ReadOnlyMemory<byte>(BitConverter.GetBytes(tag))]);
 
-    private bool Hides(ulong version, byte[] tags) => _floors.Hides(version, slot: 0, tags);
+    private bool Hides(ulong version, byte[] tags) => _floors.IsInvalidated(version, slot: 0, tags);
 
-    private bool Hides(ulong version, params string[] tags) => _floors.Hides(version, slot: 0, TagList.Of(tags));
+    private bool Hides(ulong version, params string[] tags) => _floors.IsInvalidated(version, slot: 0, TagList.Encode(tags));
 }

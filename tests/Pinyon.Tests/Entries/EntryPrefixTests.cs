@@ -15,17 +15,17 @@ public sealed class EntryPrefixTests
     {
         var prefix = new EntryPrefix
         {
-            IsAbsent = isAbsent,
+            IsNegative = isAbsent,
             RefreshAt = refreshAt,
             ExpiresAt = expiresAt,
-            Tags = TagList.Of(tags),
+            Tags = TagList.Encode(tags),
         };
-        byte[] stored = prefix.Before("nut"u8);
+        byte[] stored = prefix.Encode("nut"u8);
 
         var read = EntryPrefix.Read(stored);
 
-        (read.IsAbsent, read.RefreshAt, read.ExpiresAt).ShouldBe((isAbsent, refreshAt, expiresAt));
-        read.Tags.ToArray().ShouldBe(TagList.Of(tags));
+        (read.IsNegative, read.RefreshAt, read.ExpiresAt).ShouldBe((isAbsent, refreshAt, expiresAt));
+        read.Tags.ToArray().ShouldBe(TagList.Encode(tags));
         read.Length.ShouldBe(length);
         stored[length..].ShouldBe("nut"u8.ToArray());
     }
@@ -34,9 +34,9 @@ public sealed class EntryPrefixTests
     public void Prefix_WithTheLongestTags_ComesOffAgain()
     {
         string[] tags = [.. Enumerable.Range(0, 16).Select(i => new string((char)('a' + i), 255))];
-        var prefix = new EntryPrefix { Tags = TagList.Of(tags) };
+        var prefix = new EntryPrefix { Tags = TagList.Encode(tags) };
 
-        var read = EntryPrefix.Read(prefix.Before("nut"u8));
+        var read = EntryPrefix.Read(prefix.Encode("nut"u8));
 
         read.Length.ShouldBe(1 + 1 + 16 * 256);
     }
@@ -44,10 +44,10 @@ public sealed class EntryPrefixTests
     [Fact]
     public void PostponeRefresh_OfAStoredEntry_ChangesNothingElse()
     {
-        byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9, Tags = TagList.Of(["t"]) }.Before("nut"u8);
+        byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9, Tags = TagList.Encode(["t"]) }.Encode("nut"u8);
 
         EntryPrefix.PostponeRefresh(stored, 7);
 
-        stored.ShouldBe(new EntryPrefix { RefreshAt = 7, ExpiresAt = 9, Tags = TagList.Of(["t"]) }.Before("nut"u8));
+        stored.ShouldBe(new EntryPrefix { RefreshAt = 7, ExpiresAt = 9, Tags = TagList.Encode(["t"]) }.Encode("nut"u8));
     }
 }

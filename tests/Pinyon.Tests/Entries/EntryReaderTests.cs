@@ -21,15 +21,15 @@ public sealed class EntryReaderTests : IDisposable
     [InlineData(60_001, 0, 1, 0)]   // it is being loaded anew
     public void Copy_OfAnEntry_IsGoodForAsLongAsTheEntry(long expiresAt, long idle, long refreshAt, long expected)
     {
-        var reader = new EntryReader(_store, new EntryFloors(bytes: 1 << 16), new MonotonicTime(_time));   // at 1
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));   // at 1
         var prefix = new EntryPrefix { RefreshAt = refreshAt, ExpiresAt = expiresAt };
-        var options = new WriteOptions(7, ExpiresAt: expiresAt, Idle: idle) { Mark = prefix.IsNeeded };
-        byte[] value = prefix.IsNeeded ? prefix.Before("v"u8) : "v"u8.ToArray();
+        var options = new WriteOptions(7, ExpiresAt: expiresAt, TimeToIdle: idle) { IsMarked = prefix.IsNeeded };
+        byte[] value = prefix.IsNeeded ? prefix.Encode("v"u8) : "v"u8.ToArray();
         _store.Write(new EntryKey("k"u8), value, options, now: 1);
 
-        EntryLook look = reader.Look("k");
+        EntryLookupResult look = reader.Lookup("k");
 
-        (look.State, look.CopyFor).ShouldBe((EntryState.Found, expected));
+        (look.State, look.NearCacheLifetime).ShouldBe((EntryState.Found, expected));
     }
 
     [Theory]
@@ -38,33 +38,33 @@ public sealed class EntryReaderTests : IDisposable
     public void Peek_OfALongValue_TellsAllButTheValueAndCopiesNone(bool isTagged)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 32 << 20 });
-        var reader = new EntryReader(store, new EntryFloors(bytes: 1 << 16), new MonotonicTime(_time));
+        var reader = new EntryReader(store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         byte[] value = new byte[4 << 20];
-        byte[] tags = TagList.Of([new string('t', 255), "tree"]);
+        byte[] tags = TagList.Encode([new string('t', 255), "tree"]);
         var prefix = new EntryPrefix { RefreshAt = isTagged ? 5000 : 0, ExpiresAt = 9000, Tags = isTagged ? tags : [] };
-        var options = new WriteOptions(7, Flags: 3, ExpiresAt: 9000, Idle: 8000) { Mark = isTagged };
-        store.Write(new EntryKey("k"u8), isTagged ? prefix.Before(value) : value, options, now: 1);
-        EntryLook whole = reader.Look("k");
+        var options = new WriteOptions(7, Flags: 3, ExpiresAt: 9000, TimeToIdle: 8000) { IsMarked = isTagged };
+        store.Write(new EntryKey("k"u8), isTagged ? prefix.Encode(value) : value, options, now: 1);
+        EntryLookupResult whole = reader.Lookup("k");
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        EntryLook look = reader.Peek("k", out KeptEntry kept);
+        EntryLookupResult look = reader.Peek("k", out EntryMetadata kept);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         allocated.ShouldBeLessThan(8 << 10);
         look.ShouldBe(whole with { Value = default });
-        (kept.Length, kept.Idle, kept.ExpiresAt, kept.RefreshAt).ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
+        (kept.Length, kept.TimeToIdle, kept.ExpiresAt, kept.RefreshAt).ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
         kept.Tags.ToArray().ShouldBe(isTagged ? tags : []);
     }
 
     [Fact]
     public void Peek_WithTheLongestTags_ReadsThemAll()
     {
-        var reader = new EntryReader(_store, new EntryFloors(bytes: 1 << 16), new MonotonicTime(_time));
-        byte[] tags = TagList.Of([.. Enumerable.Repeat(new string('t', 255), 16)]);
-        byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9000, Tags = tags }.Before(new byte[10_000]);
-        _store.Write(new EntryKey("k"u8), stored, new WriteOptions(7) { Mark = true }, now: 1);
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
+        byte[] tags = TagList.Encode([.. Enumerable.Repeat(new string('t', 255), 16)]);
+        byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9000, Tags = tags }.Encode(new byte[10_000]);
+        _store.Write(new EntryKey("k"u8), stored, new WriteOptions(7) { IsMarked = true }, now: 1);
 
-        reader.Peek("k", out KeptEntry kept);
+        reader.Peek("k", out EntryMetadata kept);
 
         kept.Tags.ToArray().ShouldBe(tags);
         kept.Length.ShouldBe(10_000);
@@ -73,12 +73,12 @@ public sealed class EntryReaderTests : IDisposable
     [Fact]
     public void Look_LongerThanAskedFor_IsNotRead()
     {
-        var reader = new EntryReader(_store, new EntryFloors(bytes: 1 << 16), new MonotonicTime(_time));
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         _store.Write(new EntryKey("k"u8), "value"u8, new WriteOptions(7), now: 1);
 
-        reader.LengthOf("k").ShouldBe(5);
-        reader.LengthOf("absent").ShouldBe(0);
-        reader.Look("k", longest: 5).State.ShouldBe(EntryState.Found);
-        reader.Look("k", longest: 4).ShouldBe(new EntryLook(EntryState.TooLong, Version: 7));
+        reader.GetLength("k").ShouldBe(5);
+        reader.GetLength("absent").ShouldBe(0);
+        reader.Lookup("k", maxBytes: 5).State.ShouldBe(EntryState.Found);
+        reader.Lookup("k", maxBytes: 4).ShouldBe(new EntryLookupResult(EntryState.TooLarge, Version: 7));
     }
 }

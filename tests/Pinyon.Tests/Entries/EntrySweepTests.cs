@@ -12,11 +12,11 @@ public sealed class EntrySweepTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
     private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 4 << 20 });
-    private readonly EntryFloors _floors = new(bytes: 1 << 16);
+    private readonly InvalidationWatermarks _floors = new(bytes: 1 << 16);
     private readonly HybridClock _clock;
     private readonly EntryReader _reader;
     private readonly EntryWriter _writer;
-    private readonly EntrySweep _sweep;
+    private readonly InvalidationSweeper _sweep;
 
     public EntrySweepTests()
     {
@@ -24,7 +24,7 @@ public sealed class EntrySweepTests : IDisposable
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, _floors, time);
         _writer = new EntryWriter(_store, time);
-        _sweep = new EntrySweep(_store, _reader, _floors, _clock, time);
+        _sweep = new InvalidationSweeper(_store, _reader, _floors, _clock, time);
     }
 
     public void Dispose() => _store.Dispose();
@@ -42,8 +42,8 @@ public sealed class EntrySweepTests : IDisposable
         _sweep.Step(count: 1000);
 
         _store.Statistics.Entries.ShouldBe(2);
-        _reader.Look("tree").Version.ShouldBe(0ul, "not only hidden");
-        (_reader.Look("plain").State, _reader.Look("bush").State).ShouldBe((EntryState.Found, EntryState.Found));
+        _reader.Lookup("tree").Version.ShouldBe(0ul, "not only hidden");
+        (_reader.Lookup("plain").State, _reader.Lookup("bush").State).ShouldBe((EntryState.Found, EntryState.Found));
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class EntrySweepTests : IDisposable
         _sweep.Step(count: 1000);
 
         _store.Statistics.Entries.ShouldBe(1);
-        _reader.Look("later").State.ShouldBe(EntryState.Found);
+        _reader.Lookup("later").State.ShouldBe(EntryState.Found);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class EntrySweepTests : IDisposable
         }
 
         (_store.Statistics.Hits, _store.Statistics.Gets).ShouldBe((before.Hits, before.Gets));
-        (_reader.Look("plain").State, _reader.Look("bush").State)
+        (_reader.Lookup("plain").State, _reader.Lookup("bush").State)
             .ShouldBe((EntryState.Absent, EntryState.Absent), "their time to idle was over");
     }
 
@@ -92,13 +92,13 @@ public sealed class EntrySweepTests : IDisposable
             await raising;
 
             _sweep.Step(count: 1000);
-            _reader.Look("plain").State.ShouldBe(EntryState.Absent, $"in round {round}");
+            _reader.Lookup("plain").State.ShouldBe(EntryState.Absent, $"in round {round}");
         }
     }
 
     private void Write(string key, int length, params string[] tags)
     {
-        var prefix = new EntryPrefix { Tags = tags.Length == 0 ? default : TagList.Of(tags) };
-        _writer.Write(key, prefix, new byte[length], new WriteOptions(_clock.Next(), Idle: 2500));
+        var prefix = new EntryPrefix { Tags = tags.Length == 0 ? default : TagList.Encode(tags) };
+        _writer.Write(key, prefix, new byte[length], new WriteOptions(_clock.Next(), TimeToIdle: 2500));
     }
 }

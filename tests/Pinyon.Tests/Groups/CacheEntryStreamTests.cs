@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Groups;
 
-/// <summary>Tests <see cref="Group.OpenReadAsync"/> on a node that was created without a host or a transport.</summary>
+/// <summary>Tests <see cref="CacheGroup.OpenReadAsync"/> on a node that was created without a host or a transport.</summary>
 public sealed class CacheEntryStreamTests : IAsyncDisposable
 {
     private readonly PinyonNode _node = new(new PinyonNodeOptions { Name = "alone", MemoryBytes = 64 << 20 });
@@ -9,7 +9,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    private Group Cache => _node.Group(PinyonNodeOptions.DefaultGroup);
+    private CacheGroup Cache => _node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 

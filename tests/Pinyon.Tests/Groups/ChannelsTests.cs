@@ -45,7 +45,7 @@ public sealed class ChannelsTests : IAsyncDisposable
     {
         var heard = new TaskCompletionSource();
         _cluster["guest"].Channels.Subscribe("news", _ => Task.FromResult(heard.TrySetResult()));
-        _cluster.Transport.Set(Members[1], InProcessLink.Silent);
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Silent);
 
         Task publish = PublishAsync();
         await heard.Task;
@@ -58,11 +58,11 @@ public sealed class ChannelsTests : IAsyncDisposable
     public async Task Publish_ToAProcessThatIsGone_SucceedsAndReachesItsSuccessorAtOnce()
     {
         Listen("b");
-        _cluster.Transport.Set(Members[1], InProcessLink.Refused);
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Refused);
         await PublishAsync();
         _heard.ShouldBeEmpty();
 
-        _cluster.Transport.Set(Members[1], InProcessLink.Up);
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Up);
         await PublishAsync();
 
         _heard.ShouldBe(["b 00"]);
@@ -78,7 +78,7 @@ public sealed class ChannelsTests : IAsyncDisposable
             begun.Release();
             return done.Task;
         });
-        Task[] waiting = [.. Enumerable.Range(0, Channels.MaxHandled).Select(_ => PublishAsync())];
+        Task[] waiting = [.. Enumerable.Range(0, PubSubService.MaxConcurrentMessages).Select(_ => PublishAsync())];
         for (int i = 0; i < waiting.Length; i++) await begun.WaitAsync(Token);
 
         (await Should.ThrowAsync<CacheException>(PublishAsync())).Failure.ShouldBe(CacheFailure.Busy);
@@ -94,8 +94,8 @@ public sealed class ChannelsTests : IAsyncDisposable
     {
         Listen("b");
 
-        var fault = await Should.ThrowAsync<CacheException>(PublishAsync(Channels.MaxBytes));
-        PeerResult answer = await _cluster["b"].Channels.AnswerAsync(new PeerItem("news", new byte[Channels.MaxBytes]));
+        var fault = await Should.ThrowAsync<CacheException>(PublishAsync(PubSubService.MaxMessageBytes));
+        PeerResult answer = await _cluster["b"].Channels.ReceiveAsync(new PeerItem("news", new byte[PubSubService.MaxMessageBytes]));
 
         (fault.Failure, answer.Status).ShouldBe((CacheFailure.TooLarge, PeerStatus.TooLarge));
         _heard.ShouldBeEmpty();

@@ -80,10 +80,10 @@ public sealed class ConditionTests : IDisposable
 
     private PeerResult Set(string value, Condition when, ulong expected = 0) => _entries.Apply(
         PeerOperation.Set,
-        new PeerItem(Key, System.Text.Encoding.UTF8.GetBytes(value), When: when, Expected: expected));
+        new PeerItem(Key, System.Text.Encoding.UTF8.GetBytes(value), When: when, ExpectedVersion: expected));
 
     private PeerResult Delete(ulong expected) => _entries.Apply(
-        PeerOperation.Delete, new PeerItem(Key, When: Condition.IfVersion, Expected: expected));
+        PeerOperation.Delete, new PeerItem(Key, When: Condition.IfVersion, ExpectedVersion: expected));
 
     private string Text() => System.Text.Encoding.UTF8.GetString(
         _entries.Apply(PeerOperation.Get, new PeerItem(Key)).Value.Span);

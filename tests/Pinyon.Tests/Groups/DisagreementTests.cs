@@ -22,7 +22,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     [Fact]
     public async Task Request_WhereEachTakesTheOtherForTheOwner_EndsAfterTwoCalls()
     {
-        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].OwnerOf(key).Name == "a");
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "a");
 
         await On("a").SetAsync(key, Value, Cancellation);
 
@@ -31,8 +31,8 @@ public sealed class DisagreementTests : IAsyncDisposable
         Calls("a").ShouldBe(0);
         On("a").Statistics.Store.Entries.ShouldBe(1);
         On("b").Statistics.Store.Entries.ShouldBe(0);
-        (await On("a").TryGetAsync(key, Cancellation)).ShouldNotBeNull();
-        _cluster["b"].Statistics.Moved.ShouldBe(2);
+        (await On("a").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
+        _cluster["b"].Statistics.Redirects.ShouldBe(2);
     }
 
     [Fact]
@@ -42,12 +42,12 @@ public sealed class DisagreementTests : IAsyncDisposable
         _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
         _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
         CacheKey key = Enumerable.Range(0, 100_000).Select(i => new CacheKey($"k{i}")).First(key =>
-            _cluster["d"].OwnerOf(key).Name == "c" && _cluster["c"].OwnerOf(key).Name == "b"
-            && _cluster["b"].OwnerOf(key).Name != "b");
+            _cluster["d"].GetOwner(key).Name == "c" && _cluster["c"].GetOwner(key).Name == "b"
+            && _cluster["b"].GetOwner(key).Name != "b");
         List<bool> finals = [];
         _cluster.Transport.BeforeDelivery = (_, request) =>
         {
-            finals.Add(request.Header.Final);
+            finals.Add(request.Header.IsFinal);
             return ValueTask.CompletedTask;
         };
 
@@ -62,12 +62,12 @@ public sealed class DisagreementTests : IAsyncDisposable
     {
         // b takes y for the owner of a key that a takes for b's; a has never heard of y.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
-        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].OwnerOf(key).Name == "y");
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
 
         await On("a").SetAsync(key, Value, Cancellation);
 
         On("y").Statistics.Store.Entries.ShouldBe(1);
-        (await On("b").TryGetAsync(key, Cancellation)).ShouldNotBeNull();
+        (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
     }
 
     [Fact]
@@ -79,12 +79,12 @@ public sealed class DisagreementTests : IAsyncDisposable
         _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
         _cluster.Start("e", [Of("c", 1), Of("e", 4)], ahead);
         _cluster.Transport.Listen(TestCluster.MemberNamed("b"), _cluster["e"].Handler);
-        CacheKey key = TestCluster.KeysOf(_cluster["d"], "c").First(key => _cluster["c"].OwnerOf(key).Name == "b"
-            && _cluster["e"].OwnerOf(key).Name == "c");
+        CacheKey key = TestCluster.KeysOf(_cluster["d"], "c").First(key => _cluster["c"].GetOwner(key).Name == "b"
+            && _cluster["e"].GetOwner(key).Name == "c");
         List<bool> finals = [];
         _cluster.Transport.BeforeDelivery = (_, request) =>
         {
-            finals.Add(request.Header.Final);
+            finals.Add(request.Header.IsFinal);
             return ValueTask.CompletedTask;
         };
 
@@ -99,7 +99,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     {
         // The first answer takes two of the three seconds; the second call may take one more, and says so in its limit.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
-        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].OwnerOf(key).Name == "y");
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
         List<ulong> limits = [];
         _cluster.Transport.BeforeDelivery = (_, request) =>
         {
@@ -118,7 +118,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     public async Task Request_WhoseSecondCallIsSilent_EndsByTheDeadlineOfTheFirst()
     {
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
-        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].OwnerOf(key).Name == "y");
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
         var second = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _cluster.Transport.BeforeDelivery = (member, _) =>
         {
@@ -131,7 +131,7 @@ public sealed class DisagreementTests : IAsyncDisposable
             second.SetResult();
             return new ValueTask(new TaskCompletionSource().Task);
         };
-        Task<CacheEntry?> asked = On("a").TryGetAsync(key, Cancellation).AsTask();
+        Task<CacheEntry?> asked = On("a").GetIfPresentAsync(key, Cancellation).AsTask();
         await second.Task.WaitAsync(Cancellation);
 
         _cluster.Time.Advance(TimeSpan.FromSeconds(1.1));
@@ -143,23 +143,23 @@ public sealed class DisagreementTests : IAsyncDisposable
     [Fact]
     public async Task Request_FromAMemberWithAnotherRing_IsCounted()
     {
-        await On("a").TryGetAsync(TestCluster.KeysOf(_cluster["a"], "b").First(), Cancellation);
+        await On("a").GetIfPresentAsync(TestCluster.KeysOf(_cluster["a"], "b").First(), Cancellation);
 
-        _cluster["b"].Statistics.OtherRings.ShouldBe(1);
+        _cluster["b"].Statistics.RingMismatches.ShouldBe(1);
     }
 
     [Fact]
     public async Task Batch_PartlyMoved_IsAnsweredWhole()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 300).Select(i => new CacheKey($"key-{i}"))
-            .Where(key => _cluster["a"].OwnerOf(key).Name != "x" && _cluster["b"].OwnerOf(key).Name != "y")];
+            .Where(key => _cluster["a"].GetOwner(key).Name != "x" && _cluster["b"].GetOwner(key).Name != "y")];
 
         KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Value))];
         (await On("a").SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         IReadOnlyList<BatchGetResult> found = await On("a").GetManyAsync(keys, Cancellation);
 
         found.ShouldAllBe(result => result.Entry != null);
-        _cluster["b"].Statistics.Moved.ShouldBeGreaterThan(0);
+        _cluster["b"].Statistics.Redirects.ShouldBeGreaterThan(0);
         Calls("b").ShouldBe(2);
     }
 
@@ -167,18 +167,18 @@ public sealed class DisagreementTests : IAsyncDisposable
     public async Task Receiver_ThatDoesNotOwnTheSlot_TouchesNothing()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["b"], "a").First();
-        var header = new PeerHeader(_cluster["a"].Ring, 0, Final: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue);
         var request = new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem(key, "v"u8.ToArray())]);
 
-        PeerReply reply = await _cluster["b"].Handler.AnswerAsync(request, Cancellation);
+        PeerReply reply = await _cluster["b"].Handler.HandleAsync(request, Cancellation);
 
         reply.Results[0].ShouldBe(new PeerResult(PeerStatus.Moved, Owner: Of("a", 4)));
-        reply.Ring.ShouldBe(_cluster["b"].Ring);
-        reply.Ring.ShouldNotBe(_cluster["a"].Ring);
+        reply.RingChecksum.ShouldBe(_cluster["b"].RingChecksum);
+        reply.RingChecksum.ShouldNotBe(_cluster["a"].RingChecksum);
         On("b").Statistics.Store.Writes.ShouldBe(0);
 
-        PeerRequest final = request with { Header = header with { Final = true } };
-        reply = await _cluster["b"].Handler.AnswerAsync(final, Cancellation);
+        PeerRequest final = request with { Header = header with { IsFinal = true } };
+        reply = await _cluster["b"].Handler.HandleAsync(final, Cancellation);
         reply.Results[0].Status.ShouldBe(PeerStatus.Stored);
     }
 
@@ -189,7 +189,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     private static Member Of(string name, int weight) =>
         new(name, TestCluster.MemberNamed(name).Address.ToString(), weight);
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 
-    private int Calls(string node) => _cluster.Transport.Calls(TestCluster.MemberNamed(node));
+    private int Calls(string node) => _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(node));
 }

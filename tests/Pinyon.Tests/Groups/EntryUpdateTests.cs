@@ -53,7 +53,7 @@ public sealed class EntryUpdateTests : IDisposable
         PeerResult result = Update(kind, "", amount: 1, flags: 9, timeToLive: 500);
 
         result.Status.ShouldBe(PeerStatus.Stored);
-        result.Facts!.OldVersion.ShouldBe(0UL);
+        result.Metadata!.OldVersion.ShouldBe(0UL);
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive, now.Version).ShouldBe((expected, 9U, 500, result.Version));
     }
@@ -91,7 +91,7 @@ public sealed class EntryUpdateTests : IDisposable
 
         (result.Status, Text(result), result.Flags, result.TimeToLive)
             .ShouldBe((PeerStatus.Found, "old", 7U, 10_000));
-        result.Facts.ShouldBe(new PeerFacts(3, before));
+        result.Metadata.ShouldBe(new PeerEntryMetadata(3, before));
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive).ShouldBe(("new", 8U, 0));
         _entries.Floors.RaiseTag("tree"u8, now.Version);
@@ -106,9 +106,9 @@ public sealed class EntryUpdateTests : IDisposable
         PeerResult result = Update(PeerUpdateKind.GetAndRemove, "");
 
         (result.Status, Text(result), result.Flags).ShouldBe((PeerStatus.Found, "old", 7U));
-        result.Facts!.OldVersion.ShouldBe(before);
+        result.Metadata!.OldVersion.ShouldBe(before);
         Get().Status.ShouldBe(PeerStatus.NotFound);
-        _store.Write(Key.Entry, "late"u8, new WriteOptions(result.Version - 1, When: Condition.IfNewer), now: 0)
+        _store.Write(Key.StoreKey, "late"u8, new WriteOptions(result.Version - 1, When: Condition.IfNewer), now: 0)
             .Status.ShouldBe(WriteStatus.ConditionFailed);
     }
 
@@ -119,7 +119,7 @@ public sealed class EntryUpdateTests : IDisposable
 
         PeerResult result = Update(PeerUpdateKind.Expire, "", timeToLive: 60_000);
 
-        (result.Status, result.Facts).ShouldBe((PeerStatus.Found, new PeerFacts(3, before)));
+        (result.Status, result.Metadata).ShouldBe((PeerStatus.Found, new PeerEntryMetadata(3, before)));
         result.Version.ShouldBeGreaterThan(before);
         Get().TimeToLive.ShouldBe(60_000);
         _time.Advance(TimeSpan.FromMilliseconds(4_999));
@@ -166,7 +166,7 @@ public sealed class EntryUpdateTests : IDisposable
             var item = new PeerItem(Key) { Update = new PeerUpdate(kind) };
             PeerResult result = _entries.Apply(PeerOperation.Update, item, notAfter: version);
 
-            result.Status.ShouldBe(PeerStatus.Late, $"{kind}");
+            result.Status.ShouldBe(PeerStatus.DeadlineExceeded, $"{kind}");
             result.Version.ShouldBeGreaterThan(version);
         }
 
@@ -181,7 +181,7 @@ public sealed class EntryUpdateTests : IDisposable
     internal void Update_WithACondition_HappensOnlyIfItHolds(Condition when, int off, bool happens)
     {
         ulong version = Set("41");
-        var item = new PeerItem(Key, When: when, Expected: version + (ulong)off)
+        var item = new PeerItem(Key, When: when, ExpectedVersion: version + (ulong)off)
         {
             Update = new PeerUpdate(PeerUpdateKind.Increment, 1),
         };
@@ -220,7 +220,7 @@ public sealed class EntryUpdateTests : IDisposable
     public void Update_OfAnEntryThatIsNewerThanTheClock_IsIssuedAboveIt()
     {
         ulong newer = HybridClock.Add(_clock.Now, TimeSpan.FromDays(3));
-        _store.Write(Key.Entry, "41"u8, new WriteOptions(newer), now: 1);
+        _store.Write(Key.StoreKey, "41"u8, new WriteOptions(newer), now: 1);
 
         Update(PeerUpdateKind.Increment, "", amount: 1).Version.ShouldBeGreaterThan(newer);
     }

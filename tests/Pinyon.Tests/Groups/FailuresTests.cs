@@ -8,13 +8,13 @@ public sealed class FailuresTests
 {
     [Theory]
     [InlineData(PeerFailure.TimedOut, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.Broken, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
     [InlineData(PeerFailure.Busy, CacheFailure.Busy)]   // refused by the message budget, before it was read
     internal void From_ConditionalWrite_IsUnknownUnlessItWasRefused(PeerFailure failure, CacheFailure told)
     {
         var item = new PeerItem(new CacheKey("k"), When: Condition.IfAbsent);
 
-        Failures.From(new PeerException(failure, "words"), PeerOperation.Set, item).Failure.ShouldBe(told);
+        FailureMapper.ToException(new PeerException(failure, "words"), PeerOperation.Set, item).Failure.ShouldBe(told);
     }
 }

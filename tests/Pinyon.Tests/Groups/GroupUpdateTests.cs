@@ -128,7 +128,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
         before.Value.Length.ShouldBe(length);
         (await TextAsync("c")).ShouldBe("new");
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
     }
 
     [Theory]
@@ -140,9 +140,9 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         (await On(node).PersistAsync(_key, Cancellation)).ShouldBeFalse("it does not expire");
 
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeTrue();
-        (await On("c").TryGetAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBe(TimeSpan.FromSeconds(5));
+        (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBe(TimeSpan.FromSeconds(5));
         (await On(node).PersistAsync(_key, Cancellation)).ShouldBeTrue();
-        (await On("c").TryGetAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBeNull();
+        (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBeNull();
 
         (await On(node).ExpireAsync(_key, null, TimeSpan.FromSeconds(3), Cancellation)).ShouldBeTrue();
         (await On(node).TouchAsync(_key, Cancellation)).ShouldNotBeNull().TimeToIdle.ShouldBe(TimeSpan.FromSeconds(3));
@@ -182,9 +182,9 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         // d takes b for the only other member, so that b owns what is c's.
         Member[] members = [.. "bd".Select(name => TestCluster.MemberNamed($"{name}"))];
         PinyonNode behind = _cluster.Start("d", members);
-        CacheKey key = TestCluster.KeysOf(behind, "b").First(one => _cluster["b"].OwnerOf(one).Name == "c");
+        CacheKey key = TestCluster.KeysOf(behind, "b").First(one => _cluster["b"].GetOwner(one).Name == "c");
 
-        (await behind.Group("default").IncrementAsync(key, 5, cancellationToken: Cancellation)).ShouldBe(5);
+        (await behind.GetGroup("default").IncrementAsync(key, 5, cancellationToken: Cancellation)).ShouldBe(5);
 
         (await _cluster.KeptAtAsync("c", key)).Value.ToArray().ShouldBe("5"u8.ToArray());
         (await _cluster.KeptAtAsync("b", key)).Status.ShouldBe(PeerStatus.NotFound);
@@ -197,14 +197,14 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     internal async Task Reply_OfAnOwnerThatTellsNothing_IsBrokenAndLeavesUpdatesUnknown(PeerStatus status)
     {
         _cluster.Transport.Listen(TestCluster.MemberNamed("b"), new ScriptedPeer(request => new PeerReply(
-            request.Header.Ring, request.Header.Clock, [new PeerResult(status, "x"u8.ToArray())])));
+            request.Header.RingChecksum, request.Header.Clock, [new PeerResult(status, "x"u8.ToArray())])));
 
         const CacheFailure Unknown = CacheFailure.OutcomeUnknown;
         foreach ((Func<ValueTask> ask, CacheFailure failure) in ((Func<ValueTask>, CacheFailure)[])
         [
             (async () => await On("a").IncrementAsync(_key, 1, cancellationToken: Cancellation), Unknown),
             (async () => await On("a").AppendAsync(_key, Value("x"), Cancellation), Unknown),
-            (async () => await On("a").TouchAsync(_key, Cancellation), CacheFailure.BrokenAnswer),
+            (async () => await On("a").TouchAsync(_key, Cancellation), CacheFailure.InvalidReply),
         ])
         {
             (await Should.ThrowAsync<CacheException>(ask().AsTask())).Failure.ShouldBe(failure);
@@ -234,7 +234,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
         IReadOnlyList<BatchRemoveResult> removed = await On("a").RemoveManyAsync(keys, Cancellation);
 
-        removed.ShouldAllBe(result => (result.Error == null) == (_cluster["a"].OwnerOf(result.Key).Name != "b"));
+        removed.ShouldAllBe(result => (result.Error == null) == (_cluster["a"].GetOwner(result.Key).Name != "b"));
     }
 
     [Fact]
@@ -257,7 +257,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     private Task SetAsync(string text) => On("b").SetAsync(_key, Value(text), Cancellation).AsTask();
 
     private async Task<string?> TextAsync(string node) =>
-        await On(node).TryGetAsync(_key, Cancellation) is { } entry ? Text(entry) : null;
+        await On(node).GetIfPresentAsync(_key, Cancellation) is { } entry ? Text(entry) : null;
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 }

@@ -26,17 +26,17 @@ public sealed class KeyScanTests : IDisposable
         for (int i = 0; i < 10_000; i++)
         {
             long expiresAt = i % 10 == 0 ? monotonic.Now + 1 : 0;
-            _store.Write(new CacheKey($"key-{i}").Entry, [], new WriteOptions(1, ExpiresAt: expiresAt), monotonic.Now);
+            _store.Write(new CacheKey($"key-{i}").StoreKey, [], new WriteOptions(1, ExpiresAt: expiresAt), monotonic.Now);
         }
 
         time.Advance(TimeSpan.FromSeconds(1));
-        var reader = new EntryReader(_store, new EntryFloors(bytes: 1 << 16), monotonic);
-        var scan = new KeyScan(_store, reader, monotonic, isPlain: true);
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
+        var scan = new LocalKeyScanner(_store, reader, monotonic, hasNoLoader: true);
         var table = new SlotTable(new([TestCluster.MemberNamed("a")]));
-        var states = new SlotStates(table, self: 0, SlotState.Held);
+        var states = new SlotStates(table, self: 0, SlotState.Serving);
         var view = new ClusterView(TestCluster.MemberNamed("a"), table, [null], [], states);
 
-        PeerPage page = scan.Step(view, new PeerScan(0, Count, CountsOnly: true));
+        PeerScanPage page = scan.ScanNextPage(view, new PeerScan(0, Count, CountOnly: true));
 
         page.Count.ShouldBeInRange(Count, Count + 95);
     }

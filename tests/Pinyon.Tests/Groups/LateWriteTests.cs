@@ -33,12 +33,12 @@ public sealed class LateWriteTests : IAsyncDisposable
         await On("b").SetAsync(key, new CacheValue("new"u8.ToArray()) { Tags = ["tag"] }, Cancellation);
 
         _cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
-        PeerReply reply = await _cluster["b"].Handler.AnswerAsync(held!, Cancellation);
+        PeerReply reply = await _cluster["b"].Handler.HandleAsync(held!, Cancellation);
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.Late);
+        reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
         reply.Clock.ShouldBeGreaterThan(held!.Header.NotAfter);
-        (await On("b").TryGetAsync(key, Cancellation)).ShouldNotBeNull().Value.ToArray().ShouldBe("new"u8.ToArray());
-        _cluster["b"].Statistics.Late.ShouldBe(1);
+        (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull().Value.ToArray().ShouldBe("new"u8.ToArray());
+        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
     [Theory]
@@ -54,11 +54,11 @@ public sealed class LateWriteTests : IAsyncDisposable
 
         await On("d").SetAsync(key, new CacheValue("nut"u8.ToArray()), Cancellation);
 
-        _cluster.Transport.Calls(TestCluster.MemberNamed("c"), PeerOperation.Set).ShouldBe(2);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("c"), PeerOperation.Set).ShouldBe(2);
         On("c").Statistics.Store.Entries.ShouldBe(1);
-        _cluster["c"].Statistics.Late.ShouldBe(1);
+        _cluster["c"].Statistics.WritesPastDeadline.ShouldBe(1);
         await On("d").ClearAsync(Cancellation);
-        (await On("c").TryGetAsync(key, Cancellation)).ShouldBeNull();
+        (await On("c").GetIfPresentAsync(key, Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -83,8 +83,8 @@ public sealed class LateWriteTests : IAsyncDisposable
             if (request.Operation is PeerOperation.Set && ++writes == 2)
             {
                 ulong ahead = HybridClock.Add(request.Header.Clock, TimeSpan.FromSeconds(20));
-                var header = new PeerHeader(_cluster["c"].Ring, ahead, Final: false, NotAfter: 0);
-                await _cluster["c"].Handler.AnswerAsync(
+                var header = new PeerHeader(_cluster["c"].RingChecksum, ahead, IsFinal: false, NotAfter: 0);
+                await _cluster["c"].Handler.HandleAsync(
                     new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(key)]), Cancellation);
             }
         };
@@ -102,14 +102,14 @@ public sealed class LateWriteTests : IAsyncDisposable
         PeerItem[] items = [.. Enumerable.Range(0, 1000)
             .Select(i => new PeerItem(new CacheKey(BitConverter.GetBytes(i)), "v"u8.ToArray()))];
         ulong notAfter = HybridClock.Add(new HybridClock(creeping).Now, TimeSpan.FromMilliseconds(100));
-        var header = new PeerHeader(_cluster["c"].Ring, 0, Final: false, notAfter);
+        var header = new PeerHeader(_cluster["c"].RingChecksum, 0, IsFinal: false, notAfter);
 
-        PeerReply reply = await _cluster["c"].Handler.AnswerAsync(
+        PeerReply reply = await _cluster["c"].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, "default", header, items), Cancellation);
 
         int stored = reply.Results.Count(result => result.Status is PeerStatus.Stored);
         stored.ShouldBeInRange(1, 100);
-        reply.Results.Skip(stored).ShouldAllBe(result => result.Status == PeerStatus.Late);
+        reply.Results.Skip(stored).ShouldAllBe(result => result.Status == PeerStatus.DeadlineExceeded);
         On("c").Statistics.Store.Entries.ShouldBe(stored);
     }
 
@@ -122,14 +122,14 @@ public sealed class LateWriteTests : IAsyncDisposable
             var pausing = new PausingTimeProvider(TimeSpan.FromSeconds(10));
             await using PinyonNode node = _cluster.Start($"c{look}", [TestCluster.MemberNamed($"c{look}")], pausing);
             ulong notAfter = HybridClock.Add(new HybridClock(pausing).Now, TimeSpan.FromSeconds(3));
-            var header = new PeerHeader(node.Ring, 0, Final: false, notAfter);
+            var header = new PeerHeader(node.RingChecksum, 0, IsFinal: false, notAfter);
             pausing.PauseAtLook(look);
 
-            PeerReply reply = await node.Handler.AnswerAsync(
+            PeerReply reply = await node.Handler.HandleAsync(
                 new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem("k")]), Cancellation);
 
             PeerResult result = reply.Results[0];
-            (result.Status is PeerStatus.Late || result.Version <= notAfter).ShouldBeTrue($"pause at look {look}");
+            (result.Status is PeerStatus.DeadlineExceeded || result.Version <= notAfter).ShouldBeTrue($"pause at look {look}");
         }
     }
 
@@ -151,7 +151,7 @@ public sealed class LateWriteTests : IAsyncDisposable
         ulong version = entries.Apply(PeerOperation.Get, item).Version;
         PeerResult again = entries.Apply(operation, item, HybridClock.Add(late.Version, TimeSpan.FromSeconds(1)));
 
-        late.Status.ShouldBe(PeerStatus.Late);
+        late.Status.ShouldBe(PeerStatus.DeadlineExceeded);
         late.Version.ShouldBeGreaterThan(newer, "the clock for the next try");
         version.ShouldBe(newer);
         again.Status.ShouldBeOneOf(PeerStatus.Stored, PeerStatus.Found);
@@ -173,8 +173,8 @@ public sealed class LateWriteTests : IAsyncDisposable
         CacheException error = await Should.ThrowAsync<CacheException>(async () => await On("d").SetAsync(
             TestCluster.KeysOf(_cluster["d"], "c").First(), new CacheValue("nut"u8.ToArray()), Cancellation));
 
-        error.Failure.ShouldBe(CacheFailure.Late);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("c"), PeerOperation.Set).ShouldBe(4);
+        error.Failure.ShouldBe(CacheFailure.DeadlineExceeded);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("c"), PeerOperation.Set).ShouldBe(4);
         On("c").Statistics.Store.Entries.ShouldBe(0);
     }
 
@@ -191,7 +191,7 @@ public sealed class LateWriteTests : IAsyncDisposable
         });
     }
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 
     /// <summary>A clock on which every reading takes time.</summary>
     private sealed class CreepingTimeProvider(TimeSpan step) : TimeProvider

@@ -48,7 +48,7 @@ public sealed class LongChangeTests : IDisposable
             PeerResult result = Change(PeerUpdateKind.SetRange, bytes, offset);
 
             result.Status.ShouldBe(length > 0 ? PeerStatus.Found : PeerStatus.Stored);
-            result.Facts!.Length.ShouldBe(expected.Length);
+            result.Metadata!.Length.ShouldBe(expected.Length);
             PeerResult now = _entries.Apply(PeerOperation.Get, new PeerItem("k"));
             now.Version.ShouldBe(result.Version);
             now.Value.Span.SequenceEqual(expected).ShouldBeTrue();
@@ -67,7 +67,7 @@ public sealed class LongChangeTests : IDisposable
 
         for (int i = 2; i < 7; i++)
         {
-            Change(PeerUpdateKind.Append, new byte[10]).Facts!.Length.ShouldBe(Long + (10 * i));
+            Change(PeerUpdateKind.Append, new byte[10]).Metadata!.Length.ShouldBe(Long + (10 * i));
         }
 
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(100_000);

@@ -84,5 +84,5 @@ public sealed class LongEntryTests : IAsyncDisposable
         return entry.Length;
     }
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 }

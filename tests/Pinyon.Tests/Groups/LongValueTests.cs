@@ -24,7 +24,7 @@ public sealed class LongValueTests : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    private Group Group => _node.Group(PinyonNodeOptions.DefaultGroup);
+    private CacheGroup Group => _node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
     private MessageBudget Budget => _node.Budgets.RepliesSent;
 
@@ -73,7 +73,7 @@ public sealed class LongValueTests : IAsyncDisposable
     [Fact]
     public async Task Open_ShortValue_IsInMemory()
     {
-        byte[] value = await SetAsync("k", PeerResult.LongestInMemory);
+        byte[] value = await SetAsync("k", PeerResult.MaxInlineValueLength);
 
         CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
 
@@ -144,8 +144,8 @@ public sealed class LongValueTests : IAsyncDisposable
         PeerReply reply = await AskAsync(Get([.. Enumerable.Repeat("k", 100)]));
 
         int found = reply.Results.Count(result => result.Status is PeerStatus.Found);
-        found.ShouldBe((PeerReads.FullReply / 60_000) + 1);
-        Budget.Statistics.Bytes.ShouldBeInRange(PeerReads.FullReply, PeerReads.FullReply + 60_000);
+        found.ShouldBe((PeerReadHandler.MaxReplyBytes / 60_000) + 1);
+        Budget.Statistics.Bytes.ShouldBeInRange(PeerReadHandler.MaxReplyBytes, PeerReadHandler.MaxReplyBytes + 60_000);
         reply.Dispose();
         Budget.Statistics.Bytes.ShouldBe(0);
     }
@@ -154,7 +154,7 @@ public sealed class LongValueTests : IAsyncDisposable
     public async Task Get_NoBudgetForFurtherValues_SendsThoseBeforeThem()
     {
         await SetAsync("k", 60_000);
-        using BudgetShare all = Budget.TryEnter(8 << 20).ShouldNotBeNull();
+        using BudgetReservation all = Budget.TryReserve(8 << 20).ShouldNotBeNull();
         Task<PeerReply> asked = AskAsync(Get("k", "k", "k"));
 
         _cluster.Time.Advance(Second);
@@ -268,7 +268,7 @@ public sealed class LongValueTests : IAsyncDisposable
     {
         var silent = new PiecesStream(RandomBytes(Long), 60_000) { Next = new TaskCompletionSource() };
         Task<PeerReply> first = AskAsync(Set("one", silent));
-        PeerRequest patient = Set("two", new PiecesStream(RandomBytes(Long), 60_000)) with { Patience = 3 * Second };
+        PeerRequest patient = Set("two", new PiecesStream(RandomBytes(Long), 60_000)) with { BudgetTimeout = 3 * Second };
         Task<PeerReply> second = AskAsync(patient);
 
         _cluster.Time.Advance(1.5 * Second);
@@ -280,7 +280,7 @@ public sealed class LongValueTests : IAsyncDisposable
     private static PeerRequest Set(string key, ValueStream value) => Get(key) with
     {
         Operation = PeerOperation.Set,
-        Header = new PeerHeader(0, 0, Final: true, NotAfter: ulong.MaxValue),
+        Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
         Items = [new PeerItem(new CacheKey(key)) { Stream = value, Tags = ["tag"u8.ToArray()] }],
     };
 
@@ -305,7 +305,7 @@ public sealed class LongValueTests : IAsyncDisposable
         return Get(key) with
         {
             Operation = PeerOperation.Update,
-            Header = new PeerHeader(0, 0, Final: true, NotAfter: ulong.MaxValue),
+            Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
             Items = [item],
         };
     }
@@ -313,13 +313,13 @@ public sealed class LongValueTests : IAsyncDisposable
     private static PeerRequest Get(params string[] keys) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(0, 0, Final: true, NotAfter: 0),
+        new PeerHeader(0, 0, IsFinal: true, NotAfter: 0),
         [.. keys.Select(key => new PeerItem(new CacheKey(key)))])
     {
-        Patience = Second,
+        BudgetTimeout = Second,
     };
 
-    private Task<PeerReply> AskAsync(PeerRequest request) => _node.Handler.AnswerAsync(request, Token).AsTask();
+    private Task<PeerReply> AskAsync(PeerRequest request) => _node.Handler.HandleAsync(request, Token).AsTask();
 
     private async Task<byte[]> SetAsync(string key, int length)
     {

@@ -21,12 +21,12 @@ public sealed class LookUpTests : IAsyncDisposable
     {
         byte[] value = new byte[length];
         new Random(7).NextBytes(value);
-        await _cluster["b"].Group("default").SetAsync(_key, new CacheValue(value), Cancellation);
+        await _cluster["b"].GetGroup("default").SetAsync(_key, new CacheValue(value), Cancellation);
 
-        CacheEntry? entry = await _cluster["a"].Group("default").TryGetAsync(_key, Cancellation);
+        CacheEntry? entry = await _cluster["a"].GetGroup("default").GetIfPresentAsync(_key, Cancellation);
 
         entry.ShouldNotBeNull().Value.Span.SequenceEqual(value).ShouldBeTrue();
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Get).ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Get).ShouldBe(1);
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

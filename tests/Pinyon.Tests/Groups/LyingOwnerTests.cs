@@ -19,7 +19,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         AnswerFound(lease: ulong.MaxValue, leaseTime: long.MaxValue, copyFor: long.MaxValue);
 
         await _cluster.CopyAsync('b');
-        _cluster.Set('a', InProcessLink.Refused);
+        _cluster.Set('a', InProcessLinkState.Refused);
         _cluster.Advance(980);
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
         _cluster.Advance(20);
@@ -58,11 +58,11 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [Fact]
     public async Task Reply_LateForEver_EndsAsLate()
     {
-        Answer(_ => new PeerResult(PeerStatus.Late, Version: ulong.MaxValue));
+        Answer(_ => new PeerResult(PeerStatus.DeadlineExceeded, Version: ulong.MaxValue));
 
         CacheException error = await Should.ThrowAsync<CacheException>(_cluster.SetAsync('b', "one"));
 
-        error.Failure.ShouldBe(CacheFailure.Late);
+        error.Failure.ShouldBe(CacheFailure.DeadlineExceeded);
         _cluster.Calls('a', PeerOperation.Set).ShouldBe(4);
     }
 
@@ -79,7 +79,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
         CacheException error = await Should.ThrowAsync<CacheException>(_cluster.SetAsync('b', "one"));
 
-        error.Failure.ShouldBe(CacheFailure.BrokenAnswer);
+        error.Failure.ShouldBe(CacheFailure.InvalidReply);
     }
 
     [Theory]
@@ -93,7 +93,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         CacheException error = await Should.ThrowAsync<CacheException>(
             _cluster.On('b').RemoveAsync(_cluster.Key, Cancellation).AsTask());
 
-        error.Failure.ShouldBe(CacheFailure.BrokenAnswer);
+        error.Failure.ShouldBe(CacheFailure.InvalidReply);
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         CacheException error = await Should.ThrowAsync<CacheException>(
             _cluster.On('b').ClearAsync(Cancellation).AsTask());
 
-        error.Failure.ShouldBe(CacheFailure.BrokenAnswer);
+        error.Failure.ShouldBe(CacheFailure.InvalidReply);
         error.Message.ShouldContain("The operation failed on a");
     }
 
@@ -134,7 +134,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     public async Task Moved_ToManyStrangers_IsFollowedToFew()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 2000).Select(i => new CacheKey($"key-{i}"))
-            .Where(key => _cluster['b'].OwnerOf(key).Name == "a").Take(200)];
+            .Where(key => _cluster['b'].GetOwner(key).Name == "a").Take(200)];
         int place = 0;
         Answer(_ => Moved($"stranger{++place}"));
 
@@ -142,7 +142,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
         Enumerable.Range(1, 200).Sum(i => Calls($"stranger{i}")).ShouldBe(64);
         found.Select(result => result.Error!.Failure).Distinct()
-            .ShouldBe([CacheFailure.OwnerUnreachable, CacheFailure.NoOwner], ignoreOrder: true);
+            .ShouldBe([CacheFailure.OwnerUnreachable, CacheFailure.OwnershipConflict], ignoreOrder: true);
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         Answer(_ => Moved("y"));
         _cluster.Transport.Listen(TestCluster.MemberNamed("y"), Finder(lease: 7, leaseTime: 1000, copyFor: 1000));
         CacheKey[] keys = [.. Enumerable.Range(0, 2000).Select(i => new CacheKey($"key-{i}"))
-            .Where(key => _cluster['b'].OwnerOf(key).Name == "a").Take(200)];
+            .Where(key => _cluster['b'].GetOwner(key).Name == "a").Take(200)];
 
         (await _cluster.On('b').GetManyAsync(keys, Cancellation)).ShouldAllBe(result => result.Error == null);
         Calls("y").ShouldBe(1);
@@ -190,13 +190,13 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
         CacheException error = await Should.ThrowAsync<CacheException>(_cluster.GetAsync('b'));
 
-        error.Failure.ShouldBe(CacheFailure.NoOwner);
+        error.Failure.ShouldBe(CacheFailure.OwnershipConflict);
         Calls("z").ShouldBe(0);
     }
 
     private static PeerResult Moved(string name) => new(PeerStatus.Moved, Owner: TestCluster.MemberNamed(name));
 
-    private int Calls(string name) => _cluster.Transport.Calls(TestCluster.MemberNamed(name));
+    private int Calls(string name) => _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name));
 
     private void AnswerFound(ulong lease, long leaseTime, long copyFor) =>
         _cluster.Transport.Listen(TestCluster.MemberNamed("a"), Finder(lease, leaseTime, copyFor));
@@ -207,13 +207,13 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     private ScriptedPeer Finder(ulong lease = 0, long leaseTime = 0, long copyFor = 0) => new(request =>
         Reply(request, _ => new PeerResult(PeerStatus.Found, "said"u8.ToArray(), TimeToLive: long.MaxValue)
         {
-            CopyFor = copyFor,
+            NearCacheMilliseconds = copyFor,
         }) with
         {
-            Lease = lease,
-            LeaseTime = leaseTime,
+            LeaseId = lease,
+            LeaseMilliseconds = leaseTime,
         });
 
     private PeerReply Reply(PeerRequest request, Func<PeerItem, PeerResult> result) =>
-        new(_cluster['b'].Ring, ulong.MaxValue, [.. request.Items.Select(result)]);
+        new(_cluster['b'].RingChecksum, ulong.MaxValue, [.. request.Items.Select(result)]);
 }

@@ -16,7 +16,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    private Group Group => _node.Group(PinyonNodeOptions.DefaultGroup);
+    private CacheGroup Group => _node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
@@ -47,7 +47,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         PeerReply reply = AtOnce(Ask(PeerOperation.Update, [item], Token));
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
-        (reply.Results[0].Status, reply.Results[0].Facts!.Length).ShouldBe((PeerStatus.Found, Large));
+        (reply.Results[0].Status, reply.Results[0].Metadata!.Length).ShouldBe((PeerStatus.Found, Large));
         allocated.ShouldBeLessThan(Large / 2);
     }
 
@@ -62,7 +62,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
 
         await Should.ThrowAsync<OperationCanceledException>(Ask(operation, items, left));
 
-        Group.Statistics.TagFloors.ShouldBeLessThan(1000);
+        Group.Statistics.TagWatermarks.ShouldBeLessThan(1000);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
             "touch" => Ask(PeerOperation.Touch, Many(item), Token),
             "explain" => Ask(PeerOperation.Explain, Many(item), Token),
             "set" => Ask(PeerOperation.Set, Many(item with { When = Condition.IfAbsent }), Token),
-            _ => Ask(PeerOperation.Delete, Many(item with { When = Condition.IfVersion, Expected = 5 }), Token),
+            _ => Ask(PeerOperation.Delete, Many(item with { When = Condition.IfVersion, ExpectedVersion = 5 }), Token),
         });
 
         PeerItem[] Many(PeerItem one) => [.. Enumerable.Repeat(one, count)];
@@ -107,8 +107,8 @@ public sealed class ManyItemsTests : IAsyncDisposable
 
     private Task<PeerReply> Ask(PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
-        var header = new PeerHeader(_node.Ring, Clock: 0, Final: true, NotAfter: ulong.MaxValue);
-        return _node.Handler.AnswerAsync(
+        var header = new PeerHeader(_node.RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
+        return _node.Handler.HandleAsync(
             new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, items), cancellationToken).AsTask();
     }
 }

@@ -118,7 +118,7 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task Scan_OfAMemberThatIsAway_FailsAndCanBeTriedAgain()
     {
         string[] keys = await FillAsync(100);
-        _cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Refused);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
         ScanPage first = await On("a").ScanAsync(default, int.MaxValue, cancellationToken: Cancellation);
 
         (await Should.ThrowAsync<CacheException>(
@@ -127,7 +127,7 @@ public sealed class ScanTests : IAsyncDisposable
         (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
             .ShouldBe(CacheFailure.OwnerUnreachable);
 
-        _cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Up);
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
         await _cluster.PingAsync();
         List<string> seen = [.. first.Keys.Select(key => key.ToString())];
         for (ScanCursor cursor = first.Next; cursor != default;)
@@ -149,7 +149,7 @@ public sealed class ScanTests : IAsyncDisposable
         ScanPage page = await On("a").ScanAsync(cursor, int.MaxValue, cancellationToken: Cancellation);
 
         page.Keys.Select(key => key.ToString())
-            .ShouldBe(keys.Where(key => _cluster["a"].OwnerOf(key).Name == "c"), ignoreOrder: true);
+            .ShouldBe(keys.Where(key => _cluster["a"].GetOwner(key).Name == "c"), ignoreOrder: true);
         page.IsLast.ShouldBeTrue();
         ScanCursor.TryParse("0.zzz", out ScanCursor last).ShouldBeTrue();
         (await On("a").ScanAsync(last, 1, cancellationToken: Cancellation)).IsLast.ShouldBeTrue();
@@ -173,13 +173,13 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(ulong.MaxValue, 1, false)]
     public async Task Scan_OfAMemberThatSendsItsCallersBack_IsBroken(ulong position, ulong next, bool isGood)
     {
-        AnswerB(new PeerPage(next, 0, []));
+        AnswerB(new PeerScanPage(next, 0, []));
         ScanCursor.TryParse($"{position:x}.b", out ScanCursor cursor).ShouldBeTrue();
 
         Task<ScanPage> scan = On("a").ScanAsync(cursor, 1, cancellationToken: Cancellation).AsTask();
 
         if (isGood) (await scan).Keys.ShouldBeEmpty();
-        else (await Should.ThrowAsync<CacheException>(scan)).Failure.ShouldBe(CacheFailure.BrokenAnswer);
+        else (await Should.ThrowAsync<CacheException>(scan)).Failure.ShouldBe(CacheFailure.InvalidReply);
     }
 
     [Fact]
@@ -188,7 +188,7 @@ public sealed class ScanTests : IAsyncDisposable
         AnswerB(null);
 
         (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
-            .ShouldBe(CacheFailure.BrokenAnswer);
+            .ShouldBe(CacheFailure.InvalidReply);
     }
 
     [Theory]
@@ -199,13 +199,13 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task Scan_FromAnyPositionAndForAnyCount_EndsSomewhere(ulong position)
     {
         await FillAsync(100);
-        var header = new PeerHeader(_cluster["b"].Ring, Clock: 0, Final: false, NotAfter: 0);
+        var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0);
         var item = new PeerItem { Scan = new PeerScan(position, int.MaxValue) };
         var request = new PeerRequest(PeerOperation.Scan, PinyonNodeOptions.DefaultGroup, header, [item]);
 
-        PeerReply reply = await _cluster["b"].Handler.AnswerAsync(request, Cancellation);
+        PeerReply reply = await _cluster["b"].Handler.HandleAsync(request, Cancellation);
 
-        reply.Results[0].Page.ShouldNotBeNull().Next.ShouldBe(0UL);
+        reply.Results[0].Page.ShouldNotBeNull().NextCursor.ShouldBe(0UL);
     }
 
     [Fact]
@@ -224,10 +224,10 @@ public sealed class ScanTests : IAsyncDisposable
     {
         const int Count = 101_000;
         CacheKey[] keys = [.. Enumerable.Range(0, 4 * Count).Select(i => new CacheKey($"{i}"))
-            .Where(key => _cluster["a"].OwnerOf(key).Name == "b").Take(Count)];
+            .Where(key => _cluster["a"].GetOwner(key).Name == "b").Take(Count)];
         keys.Length.ShouldBe(Count);
-        var header = new PeerHeader(_cluster["b"].Ring, Clock: 0, Final: false, NotAfter: ulong.MaxValue);
-        await _cluster["b"].OwnerFor("default").Writes.WriteAsync(new PeerRequest(
+        var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        await _cluster["b"].GetLocalGroup("default").Writes.WriteAsync(new PeerRequest(
             PeerOperation.Set, "default", header, [.. keys.Select(key => new PeerItem(key))]), Cancellation);
 
         (await On("a").CountAsync(Cancellation)).ShouldBe(Count);
@@ -238,7 +238,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(int.MaxValue)]
     public async Task Count_OfAsManyAsAMemberSays_IsTheirSum(int said)
     {
-        AnswerB(new PeerPage(0, said, []));
+        AnswerB(new PeerScanPage(0, said, []));
 
         (await On("a").CountAsync(Cancellation)).ShouldBe(said);
     }
@@ -246,20 +246,20 @@ public sealed class ScanTests : IAsyncDisposable
     [Fact]
     public async Task Count_OfMoreThanThereCanBe_IsBroken()
     {
-        AnswerB(new PeerPage(0, long.MaxValue, []));
+        AnswerB(new PeerScanPage(0, long.MaxValue, []));
 
         (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
-            .ShouldBe(CacheFailure.BrokenAnswer);
+            .ShouldBe(CacheFailure.InvalidReply);
     }
 
     [Fact]
     public void Scan_OfNothing_IsRefusedAtOnce() => Should.Throw<ArgumentOutOfRangeException>(
         () => On("a").ScanAsync(default, 0, cancellationToken: Cancellation).AsTask());
 
-    private void AnswerB(PeerPage? page) => _cluster.Transport.Listen(
+    private void AnswerB(PeerScanPage? page) => _cluster.Transport.Listen(
         TestCluster.MemberNamed("b"),
         new ScriptedPeer(request => new PeerReply(
-            request.Header.Ring, request.Header.Clock, [new PeerResult(PeerStatus.Found) { Page = page }])));
+            request.Header.RingChecksum, request.Header.Clock, [new PeerResult(PeerStatus.Found) { Page = page }])));
 
     private async Task<string[]> FillAsync(int count)
     {
@@ -278,5 +278,5 @@ public sealed class ScanTests : IAsyncDisposable
         return list;
     }
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 }

@@ -20,7 +20,7 @@ public sealed class StalledValueTests
             RequestTimeout = TimeSpan.FromSeconds(3),
         });
         CacheKey key = TestCluster.KeysOf(node, "b").First();
-        Task<CacheEntry?> asked = node.Group("default").GetAsync(key, TestContext.Current.CancellationToken).AsTask();
+        Task<CacheEntry?> asked = node.GetGroup("default").GetAsync(key, TestContext.Current.CancellationToken).AsTask();
         asked.IsCompleted.ShouldBeFalse();
 
         time.Advance(TimeSpan.FromSeconds(3));
@@ -32,11 +32,11 @@ public sealed class StalledValueTests
     {
         public IPeer Connect(Member member, IPeerObserver? observer = null) => this;
 
-        public ValueTask<PeerReply> AskAsync(
+        public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
             var result = new PeerResult(PeerStatus.Found) { Stream = new Silence() };
-            return new(new PeerReply(request.Header.Ring, request.Header.Clock, [result]));
+            return new(new PeerReply(request.Header.RingChecksum, request.Header.Clock, [result]));
         }
     }
 

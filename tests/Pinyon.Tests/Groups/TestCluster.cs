@@ -68,15 +68,15 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Keys that a member owns by the table of a node.</summary>
     public static IEnumerable<CacheKey> KeysOf(PinyonNode node, string owner) => Enumerable.Range(0, 100_000)
         .Select(i => new CacheKey($"key-{i}"))
-        .Where(key => node.OwnerOf(key).Name == owner);
+        .Where(key => node.GetOwner(key).Name == owner);
 
     /// <summary>The entry of a key at one node, owner or not.</summary>
     public async Task<PeerResult> KeptAtAsync(string name, CacheKey key)
     {
-        var header = new PeerHeader(_nodes[name].Ring, Clock: 0, Final: true, NotAfter: 0);
+        var header = new PeerHeader(_nodes[name].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
-        PeerReply reply = await _nodes[name].Handler.AnswerAsync(request, TestContext.Current.CancellationToken);
+        PeerReply reply = await _nodes[name].Handler.HandleAsync(request, TestContext.Current.CancellationToken);
         return reply.Results[0];
     }
 

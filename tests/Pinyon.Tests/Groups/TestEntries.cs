@@ -11,23 +11,23 @@ namespace Pinyon.Tests.Groups;
 internal sealed class TestEntries
 {
     private readonly EntryReader _reader;
-    private readonly GroupEntries _entries;
+    private readonly EntryMutator _entries;
 
     public TestEntries(EntryStore store, HybridClock clock, MonotonicTime time)
     {
-        var times = new EntryTimes(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
+        var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
         _reader = new EntryReader(store, Floors, time);
-        var longValues = new LongValues(
-            new LongReads(_reader, TimeProvider.System), new LongWrites(store, time, TimeProvider.System));
-        _entries = new GroupEntries(_reader, longValues, new EntryWriter(store, time), times, clock, time);
+        var longValues = new LargeValueStore(
+            new LargeValueReader(_reader, TimeProvider.System), new LargeValueWriter(store, time, TimeProvider.System));
+        _entries = new EntryMutator(_reader, longValues, new EntryWriter(store, time), times, clock, time);
     }
 
-    public EntryFloors Floors { get; } = new(bytes: 1 << 16);
+    public InvalidationWatermarks Floors { get; } = new(bytes: 1 << 16);
 
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
     {
         if (operation is not PeerOperation.Get) return _entries.Apply(operation, item, notAfter);
-        EntryLook look = _reader.Look(item.Key);
+        EntryLookupResult look = _reader.Lookup(item.Key);
         return look.State is EntryState.Found
             ? new PeerResult(PeerStatus.Found, look.Value, look.Flags, look.Version, look.TimeToLive)
             : new PeerResult(PeerStatus.NotFound);

@@ -25,8 +25,8 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
 
         CacheException error = await Should.ThrowAsync<CacheException>(() => WriteAsync(operation));
 
-        error.Failure.ShouldBe(CacheFailure.BrokenAnswer);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
+        error.Failure.ShouldBe(CacheFailure.InvalidReply);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
     }
 
     [Theory]
@@ -53,10 +53,10 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
         onItsWay.SetResult();
         await arrived.Task.WaitAsync(Cancellation);
 
-        (await On("b").TryGetAsync(_key, Cancellation)).ShouldNotBeNull()
+        (await On("b").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull()
             .Value.ToArray().ShouldBe("later"u8.ToArray());
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
-        _cluster["b"].Statistics.Late.ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
+        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
     [Fact]
@@ -68,8 +68,8 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
             On("a").IncrementAsync(_key, 7, cancellationToken: Cancellation).AsTask());
 
         error.Failure.ShouldBe(CacheFailure.OutcomeUnknown);
-        _cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
-        (await On("b").TryGetAsync(_key, Cancellation))!.Value.Value.ToArray().ShouldBe("7"u8.ToArray());
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
+        (await On("b").GetIfPresentAsync(_key, Cancellation))!.Value.Value.ToArray().ShouldBe("7"u8.ToArray());
     }
 
     [Fact]
@@ -90,8 +90,8 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
         onItsWay.SetResult();
         await arrived.Task.WaitAsync(Cancellation);
 
-        (await On("b").TryGetAsync(_key, Cancellation)).ShouldBeNull();
-        _cluster["b"].Statistics.Late.ShouldBe(1);
+        (await On("b").GetIfPresentAsync(_key, Cancellation)).ShouldBeNull();
+        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -104,5 +104,5 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
         _ => On("a").RemoveByTagAsync("tag", Cancellation).AsTask(),
     };
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 }

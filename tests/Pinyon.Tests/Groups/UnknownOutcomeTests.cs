@@ -11,20 +11,20 @@ public sealed class UnknownOutcomeTests
     [Theory]
     [InlineData(PeerFailure.Unreachable)]
     [InlineData(PeerFailure.TimedOut)]
-    [InlineData(PeerFailure.Broken)]
+    [InlineData(PeerFailure.InvalidMessage)]
     internal void Failure_OfAConditionalWrite_LeavesItsOutcomeUnknown(PeerFailure failure)
     {
         var exception = new PeerException(failure, "b is away");
         var item = new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent);
 
-        Failures.From(exception, PeerOperation.Set, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
-        Failures.From(exception, PeerOperation.Delete, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Set, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Delete, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
     }
 
     [Theory]
     [InlineData(PeerFailure.Unreachable, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.TimedOut, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.Broken, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.Busy, CacheFailure.Busy, CacheFailure.OutcomeUnknown)]
     internal void Failure_OfAnUpdate_IsARefusalOnlyIfItsReplyIsSmall(
@@ -36,11 +36,11 @@ public sealed class UnknownOutcomeTests
             var update = new PeerUpdate(kind);
             PeerItem item = new PeerItem("k") with { Update = update };
 
-            Failures.From(exception, PeerOperation.Update, item).Failure
+            FailureMapper.ToException(exception, PeerOperation.Update, item).Failure
                 .ShouldBe(update.ReturnsOldValue ? ofOldValue : ofSmallReply, $"{kind}");
         }
 
-        Failures.From(
+        FailureMapper.ToException(
             new PeerException(failure, "b is away") { WasNeverSent = true },
             PeerOperation.Update,
             new PeerItem("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) })
@@ -50,13 +50,13 @@ public sealed class UnknownOutcomeTests
     [Fact]
     public void Failure_OfAReplyThatFoundNoRoom_IsNoRefusalOfTheWrite()
     {
-        var exception = new PeerException(PeerFailure.Busy, "no room") { WasOfReply = true };
+        var exception = new PeerException(PeerFailure.Busy, "no room") { IsReplyFailure = true };
         var plain = new PeerItem(new CacheKey(new byte[1]));
         PeerItem conditional = plain with { When = Condition.IfAbsent };
 
-        Failures.From(exception, PeerOperation.Set, conditional).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
-        Failures.From(exception, PeerOperation.Set, plain).Failure.ShouldBe(CacheFailure.TimedOut);
-        Failures.From(exception, PeerOperation.Get, plain).Failure.ShouldBe(CacheFailure.Busy);
+        FailureMapper.ToException(exception, PeerOperation.Set, conditional).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Set, plain).Failure.ShouldBe(CacheFailure.TimedOut);
+        FailureMapper.ToException(exception, PeerOperation.Get, plain).Failure.ShouldBe(CacheFailure.Busy);
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class UnknownOutcomeTests
     {
         var exception = new PeerException(PeerFailure.Unreachable, "b is away") { WasNeverSent = true };
 
-        Failures.From(exception, PeerOperation.Set, new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent))
+        FailureMapper.ToException(exception, PeerOperation.Set, new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent))
             .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
     }
 
@@ -72,7 +72,7 @@ public sealed class UnknownOutcomeTests
     [InlineData(PeerFailure.Unreachable, CacheFailure.OwnerUnreachable)]
     [InlineData(PeerFailure.TimedOut, CacheFailure.TimedOut)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
-    [InlineData(PeerFailure.Broken, CacheFailure.BrokenAnswer)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.InvalidReply)]
     internal void Failure_OfAPlainWriteOrRead_KeepsItsName(PeerFailure failure, CacheFailure expected)
     {
         var exception = new PeerException(failure, "b is away");
@@ -81,7 +81,7 @@ public sealed class UnknownOutcomeTests
         IEnumerable<PeerOperation> all = Enum.GetValues<PeerOperation>();
         foreach (PeerOperation operation in all.Where(one => one is not PeerOperation.Update))
         {
-            Failures.From(exception, operation, item).Failure.ShouldBe(expected);
+            FailureMapper.ToException(exception, operation, item).Failure.ShouldBe(expected);
         }
     }
 }

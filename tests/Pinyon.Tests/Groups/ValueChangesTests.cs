@@ -80,7 +80,7 @@ public sealed class ValueChangesTests
     {
         var item = new PeerItem("k", Encoding.ASCII.GetBytes(bytes)) { Update = new PeerUpdate(kind, amount) };
         ReadOnlyMemory<byte>? before = old is null ? default(ReadOnlyMemory<byte>?) : Encoding.ASCII.GetBytes(old);
-        PeerStatus? fault = ValueChanges.TryCompute(item, before, longest: 100, out ReadOnlyMemory<byte> value);
+        PeerStatus? fault = ValueTransforms.TryCompute(item, before, maxBytes: 100, out ReadOnlyMemory<byte> value);
         return (fault, Encoding.ASCII.GetString(value.Span));
     }
 }

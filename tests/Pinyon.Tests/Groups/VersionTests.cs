@@ -16,10 +16,10 @@ public sealed class VersionTests : IAsyncDisposable
     public async Task Write_OfAKey_RaisesItsVersion()
     {
         ulong last = 0;
-        foreach (Group group in (Group[])[On("a"), On("b"), On("a"), On("b")])
+        foreach (CacheGroup group in (CacheGroup[])[On("a"), On("b"), On("a"), On("b")])
         {
             await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Cancellation);
-            ulong version = (await On("a").TryGetAsync("pine", Cancellation)).ShouldNotBeNull().Version;
+            ulong version = (await On("a").GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull().Version;
             version.ShouldBeGreaterThan(last);
             last = version;
         }
@@ -34,12 +34,12 @@ public sealed class VersionTests : IAsyncDisposable
         _cluster.Start("c", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("c")], ahead);
         CacheKey key = TestCluster.KeysOf(_cluster["c"], "c").First();
         await On("c").SetAsync(key, new CacheValue("nut"u8.ToArray()), Cancellation);
-        ulong written = (await On("c").TryGetAsync(key, Cancellation)).ShouldNotBeNull().Version;
+        ulong written = (await On("c").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull().Version;
 
-        CacheKey other = TestCluster.KeysOf(_cluster["c"], "a").First(key => _cluster["a"].OwnerOf(key).Name == "a");
+        CacheKey other = TestCluster.KeysOf(_cluster["c"], "a").First(key => _cluster["a"].GetOwner(key).Name == "a");
         await On("c").SetAsync(other, new CacheValue("nut"u8.ToArray()), Cancellation);
 
-        (await On("a").TryGetAsync(other, Cancellation)).ShouldNotBeNull().Version.ShouldBeGreaterThan(written);
+        (await On("a").GetIfPresentAsync(other, Cancellation)).ShouldNotBeNull().Version.ShouldBeGreaterThan(written);
         _cluster["a"].Statistics.ClocksAhead.ShouldBe(1);
     }
 
@@ -52,12 +52,12 @@ public sealed class VersionTests : IAsyncDisposable
         Member[] members = [TestCluster.MemberNamed("c"), TestCluster.MemberNamed("d")];
         _cluster.Start("c", members, ahead);
         _cluster.Start("d", members);
-        await On("d").TryGetAsync(TestCluster.KeysOf(_cluster["d"], "c").First(), Cancellation);
+        await On("d").GetIfPresentAsync(TestCluster.KeysOf(_cluster["d"], "c").First(), Cancellation);
 
         CacheKey own = TestCluster.KeysOf(_cluster["d"], "d").First();
         await On("d").SetAsync(own, new CacheValue("nut"u8.ToArray()), Cancellation);
 
-        ulong version = (await On("d").TryGetAsync(own, Cancellation)).ShouldNotBeNull().Version;
+        ulong version = (await On("d").GetIfPresentAsync(own, Cancellation)).ShouldNotBeNull().Version;
         (version >> 16).ShouldBe((ulong)ahead.GetUtcNow().ToUnixTimeMilliseconds());
     }
 
@@ -84,13 +84,13 @@ public sealed class VersionTests : IAsyncDisposable
     public async Task Request_ThatCarriesAClock_IsAnsweredWithOneNoEarlier()
     {
         ulong clock = (ulong)_cluster.Time.GetUtcNow().AddHours(20).ToUnixTimeMilliseconds() << 16;
-        var header = new PeerHeader(0, clock, Final: true, NotAfter: 0);
+        var header = new PeerHeader(0, clock, IsFinal: true, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem("k")]);
 
-        (await _cluster["b"].Handler.AnswerAsync(request, Cancellation)).Clock.ShouldBeGreaterThanOrEqualTo(clock);
+        (await _cluster["b"].Handler.HandleAsync(request, Cancellation)).Clock.ShouldBeGreaterThanOrEqualTo(clock);
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group On(string node) => _cluster[node].Group("default");
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
 }

@@ -17,14 +17,14 @@ public sealed class ChangeDuringLossTests
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
-            if (isOwnerLostFirst) cluster.SetLinks("a", "bcd", InProcessLink.Silent);
+            if (isOwnerLostFirst) cluster.SetLinks("a", "bcd", InProcessLinkState.Silent);
             await cluster['b'].LeaveAsync();
-            cluster.SetLinks("a", "bcd", InProcessLink.Silent);
+            cluster.SetLinks("a", "bcd", InProcessLinkState.Silent);
             await cluster.PassAsync(10_000);
 
             await cluster.SetAsync('d', key, "instead");
             await cluster.StopAsync('b');
-            cluster.SetLinks("a", "cd", InProcessLink.Up);
+            cluster.SetLinks("a", "cd", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldBe("instead");
@@ -50,7 +50,7 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.CutOffAsync('a', "c");
-            cluster.SetLinks("a", "b", InProcessLink.Silent);
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
             await cluster.SetAsync('c', key, "removed");
             cluster.Start("b", "abc");
             await cluster.ChangeAsync("abc");
@@ -58,9 +58,9 @@ public sealed class ChangeDuringLossTests
             await cluster.On('b').RemoveAsync(key);
             await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
 
-            cluster.SetLinks("a", "b", InProcessLink.Up);
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
             await cluster.PassAsync(TimeSpan.FromMinutes(12).TotalMilliseconds);
-            cluster.SetLinks("a", "c", InProcessLink.Up);
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldBeNull();
@@ -80,7 +80,7 @@ public sealed class ChangeDuringLossTests
             await cluster.StopAsync('b');
             ChangingCluster.TextOf(await cluster.On('c').GetAsync(key)).ShouldBe("loaded");
 
-            cluster.SetLinks("a", "c", InProcessLink.Up);
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('c', key)).ShouldBe("set");
@@ -96,7 +96,7 @@ public sealed class ChangeDuringLossTests
             await cluster.SetAsync('b', key, "instead");
             await cluster['a'].LeaveAsync();
 
-            cluster.SetLinks("b", "ac", InProcessLink.Up);
+            cluster.SetLinks("b", "ac", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
             await cluster.StopAsync('a');
             cluster.Start("a", "abc");
@@ -116,7 +116,7 @@ public sealed class ChangeDuringLossTests
             var release = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (to, request) =>
                 to.Name == "a" && request.Operation is PeerOperation.Replicate ? new(release.Task) : default;
-            cluster.SetLinks("c", "ab", InProcessLink.Up);
+            cluster.SetLinks("c", "ab", InProcessLinkState.Up);
             await cluster.PassAsync(2_000);
 
             await cluster.ChangeAsync("bc");
@@ -131,18 +131,18 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            cluster.SetLinks("c", "ab", InProcessLink.Silent);
+            cluster.SetLinks("c", "ab", InProcessLinkState.Silent);
             cluster.Start("b", "abc");
             await cluster.ChangeAsync("abc");
             await cluster.CutOffAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
-            cluster['c'].View.States.Spare.Contains(key.Slot).ShouldBeTrue();
+            cluster['c'].View.States.SpareSlots.Contains(key.Slot).ShouldBeTrue();
 
-            cluster.SetLinks("c", "b", InProcessLink.Up);
+            cluster.SetLinks("c", "b", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
-            cluster['c'].View.States.Spare.Contains(key.Slot).ShouldBeFalse();
+            cluster['c'].View.States.SpareSlots.Contains(key.Slot).ShouldBeFalse();
             cluster.KeptAt('c', key).ShouldBe("instead");
-            cluster.SetLinks("c", "a", InProcessLink.Up);
+            cluster.SetLinks("c", "a", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldBe("instead");
@@ -164,7 +164,7 @@ public sealed class ChangeDuringLossTests
             await cluster.PassAsync(10);
             ChangingCluster.TextOf(await cluster.On('b').GetAsync(key)).ShouldBe("loaded");
 
-            cluster.SetLinks("b", "a", InProcessLink.Up);
+            cluster.SetLinks("b", "a", InProcessLinkState.Up);
             await cluster['a'].PingAsync("b");
             await cluster['a'].LeaveAsync();
 
@@ -181,7 +181,7 @@ public sealed class ChangeDuringLossTests
             await cluster.On('b').RemoveAsync(key);
             await cluster.On('b').GetAsync(key);
 
-            cluster.SetLinks("b", "a", InProcessLink.Up);
+            cluster.SetLinks("b", "a", InProcessLinkState.Up);
             await cluster['a'].LeaveAsync();
 
             cluster.KeptAt('b', key).ShouldBe("loaded");
@@ -200,11 +200,11 @@ public sealed class ChangeDuringLossTests
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
 
             cluster.Start("a", "abc");
-            cluster.SetLinks("b", "a", InProcessLink.Up);
+            cluster.SetLinks("b", "a", InProcessLinkState.Up);
 
             for (int i = 0; i < 200; i++)
             {
-                cluster['b'].View.IsMine(key.Slot).ShouldBeFalse();
+                cluster['b'].View.IsServing(key.Slot).ShouldBeFalse();
                 await cluster.PassAsync(1);
             }
 
@@ -219,13 +219,13 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "kept");
-            cluster.SetLinks("b", from, InProcessLink.Silent);
+            cluster.SetLinks("b", from, InProcessLinkState.Silent);
             await cluster.StopAsync('a');
             await cluster.PassAsync(100);
             cluster.Start("a", "abc");
             await cluster.PassAsync(20_000);
 
-            cluster.SetLinks("b", from, InProcessLink.Up);
+            cluster.SetLinks("b", from, InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldBe("kept");
@@ -241,7 +241,7 @@ public sealed class ChangeDuringLossTests
             cluster.Start("a", "abc");
             await cluster.PassAsync(10_000);
 
-            cluster.SetLinks("b", "a", InProcessLink.Up);
+            cluster.SetLinks("b", "a", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
 
             cluster.ShouldBeSettled("abc");
@@ -263,7 +263,7 @@ public sealed class ChangeDuringLossTests
 
             cluster.Start("a", "abc");
             if (missesTheStart) await cluster.PassAsync(10_000);
-            cluster.SetLinks("b", "ac", InProcessLink.Up);
+            cluster.SetLinks("b", "ac", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldBeNull();
@@ -295,7 +295,7 @@ public sealed class ChangeDuringLossTests
             await cluster.StopAsync('a');
             await cluster.SetAsync('b', key, "new");
 
-            cluster.SetLinks("b", "c", InProcessLink.Up);
+            cluster.SetLinks("b", "c", InProcessLinkState.Up);
             await cluster.PassAsync(20_000);
 
             (await cluster.GetAsync('c', key)).ShouldBe("new");
@@ -311,8 +311,8 @@ public sealed class ChangeDuringLossTests
             cluster.Start("a", "abc", isReady: false);
 
             // As if `b` had just joined, and `c` had taken the slot in order to bring it there.
-            cluster['b'].View.Find("a")!.IsJoining = true;
-            await cluster['c'].Views.ChangeAsync(view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Held));
+            cluster['b'].View.FindLink("a")!.IsJoining = true;
+            await cluster['c'].Views.UpdateSlotStatesAsync(view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Serving));
             await cluster['a'].JoinAsync();
             await cluster.PassAsync(10_000);
 
@@ -325,7 +325,7 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
             await cluster.SetAsync('b', key, "kept");
-            cluster.SetLinks("a", "d", InProcessLink.Silent);
+            cluster.SetLinks("a", "d", InProcessLinkState.Silent);
             cluster.Transport.BeforeDelivery = async (_, request) =>
                 await cluster.PassAsync(request.Operation is PeerOperation.Replicate ? 500 : 0);
             cluster.Start("a", "abcd");
@@ -367,7 +367,7 @@ public sealed class ChangeDuringLossTests
             Task leave = cluster['a'].LeaveAsync();
             await cluster.PassAsync(5_000);
             leave.IsCompleted.ShouldBeFalse();
-            cluster.SetLinks("a", "b", InProcessLink.Up);
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
             await leave;
 
             (await cluster.GetAsync('b', key)).ShouldBeNull();

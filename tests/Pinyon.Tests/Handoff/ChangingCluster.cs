@@ -53,7 +53,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         string names, GroupOptions group, Func<ChangingCluster, Task> test, Func<string, TimeSpan>? ahead = null)
     {
         var time = new ManualTimeProvider();
-        VirtualRun.Run(time, Limit, async () =>
+        VirtualTimeContext.Run(time, Limit, async () =>
         {
             await using var cluster = new ChangingCluster(time, group, names, ahead);
             await test(cluster);
@@ -91,7 +91,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             string.Concat(order.Select((_, rank) => table.Members.Members[table.MemberAt(key.Slot, rank)].Name));
     }
 
-    public Group On(char name) => this[name].Group(PinyonNodeOptions.DefaultGroup);
+    public CacheGroup On(char name) => this[name].GetGroup(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>Starts another node; the others do not know it yet.</summary>
     /// <param name="name">Its name; the node that had it is gone.</param>
@@ -107,7 +107,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         {
             Name = name,
             Membership = list,
-            Transport = Transport.From(member, time),
+            Transport = Transport.CreateSender(member, time),
             MemoryBytes = 16 << 20,
             TimeProvider = time,
             LoggerFactory = Log,
@@ -118,7 +118,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         _lists[name] = list;
         _nodes[name] = node;
         Transport.Listen(member, node.Handler);
-        Transport.Set(member, InProcessLink.Up);
+        Transport.SetLink(member, InProcessLinkState.Up);
         if (joins && isReady) _ = node.JoinAsync();
     }
 
@@ -153,25 +153,25 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Ends a node: nothing listens at its address any more.</summary>
     public async Task StopAsync(char name)
     {
-        Transport.Set(MemberOf(name), InProcessLink.Refused);
+        Transport.SetLink(MemberOf(name), InProcessLinkState.Refused);
         await this[name].DisposeAsync();
         _nodes.Remove($"{name}");
     }
 
     /// <summary>Sets the links between two sides, both ways.</summary>
-    public void SetLinks(string side, string otherSide, InProcessLink link)
+    public void SetLinks(string side, string otherSide, InProcessLinkState link)
     {
         foreach ((Member one, Member other) in MembersOf(side).SelectMany(_ => MembersOf(otherSide), ValueTuple.Create))
         {
-            Transport.Set(one, other, link);
-            Transport.Set(other, one, link);
+            Transport.SetLink(one, other, link);
+            Transport.SetLink(other, one, link);
         }
     }
 
     /// <summary>Cuts a node off from others, and waits until all of them know it.</summary>
     public Task CutOffAsync(char node, string others)
     {
-        SetLinks($"{node}", others, InProcessLink.Silent);
+        SetLinks($"{node}", others, InProcessLinkState.Silent);
         return Task.WhenAll(others.SelectMany(other =>
             new[] { this[node].PingAsync($"{other}"), this[other].PingAsync($"{node}") }));
     }
@@ -181,14 +181,14 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public Task SetAsync(char name, CacheKey key, string value) =>
         On(name).SetAsync(key, new CacheValue(Encoding.ASCII.GetBytes(value)) { Tags = ["tag"] }).AsTask();
 
-    public async Task<string?> GetAsync(char name, CacheKey key) => TextOf(await On(name).TryGetAsync(key));
+    public async Task<string?> GetAsync(char name, CacheKey key) => TextOf(await On(name).GetIfPresentAsync(key));
 
     public static string? TextOf(CacheEntry? entry) =>
         entry is { } found ? Encoding.ASCII.GetString(found.Value.Span) : null;
 
     /// <summary>What a node has of a key itself, whether or not it owns it; null = nothing.</summary>
     public string? KeptAt(char name, CacheKey key) =>
-        this[name].OwnerFor(PinyonNodeOptions.DefaultGroup).Look(key) is { State: EntryState.Found } found
+        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key) is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;
 
@@ -200,7 +200,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             ClusterView view = this[name].View;
             for (int slot = 0; slot < KeySlot.Count; slot++)
             {
-                view.IsMine(slot).ShouldBe(view.IsOwner(slot), $"slot {slot} at {name}");
+                view.IsServing(slot).ShouldBe(view.IsAssignedOwner(slot), $"slot {slot} at {name}");
             }
         }
     }
@@ -219,7 +219,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Capital letters have a weight of 0.</summary>
     private Member[] MembersOf(string names) => [.. names.Select(name =>
     {
-        Member member = MemberOf(name) with { Instance = _instances.GetValueOrDefault(name) };
+        Member member = MemberOf(name) with { RunId = _instances.GetValueOrDefault(name) };
         return char.IsUpper(name) ? new Member(member.Name, $"{member.Address}", weight: 0) : member;
     })];
 }

@@ -44,7 +44,7 @@ public sealed class ClearDuringChangeTests
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("ab", 'a'));
             await cluster.SetAsync('b', key, "old");
-            cluster.Transport.Set(TestCluster.MemberNamed("c"), InProcessLink.Silent);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("c"), InProcessLinkState.Silent);
             Task clear = RemoveAllAsync(cluster.On('a'), isByTag);
 
             await cluster.ChangeAsync("ab");
@@ -71,6 +71,6 @@ public sealed class ClearDuringChangeTests
             (await cluster.GetAsync('b', key)).ShouldBeNull();
         });
 
-    private static Task RemoveAllAsync(Group group, bool isByTag) =>
+    private static Task RemoveAllAsync(CacheGroup group, bool isByTag) =>
         isByTag ? group.RemoveByTagAsync("tag").AsTask() : group.ClearAsync().AsTask();
 }

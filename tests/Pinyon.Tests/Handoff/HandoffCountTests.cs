@@ -17,13 +17,13 @@ public sealed class HandoffCountTests
         cluster.Start("b", "ab");
         cluster.Set("ab");
         await cluster.PassAsync(100);
-        cluster['a'].Statistics.Handoff.Entries.ShouldBePositive("they are on their way");
+        cluster['a'].Statistics.Migration.Entries.ShouldBePositive("they are on their way");
 
         cluster.Start("c", "abc");
         cluster.Set("abc");
         await cluster.PassAsync(10_000);
 
-        int entries = keys.Count(key => cluster['a'].OwnerOf(key).Name == "b");
+        int entries = keys.Count(key => cluster['a'].GetOwner(key).Name == "b");
         cluster.Log.Texts.Where(text => text.StartsWith("Finished migrating to b: ", StringComparison.Ordinal))
             .ShouldHaveSingleItem().ShouldContain($", {entries} entries");
     });
@@ -53,8 +53,8 @@ public sealed class HandoffCountTests
         cluster.Set("ab");
         await cluster.PassAsync(10_000);
 
-        cluster['a'].Statistics.Handoff.Entries.ShouldBe(
-            keys[^10..].Count(key => cluster['a'].OwnerOf(key).Name == "b"));
+        cluster['a'].Statistics.Migration.Entries.ShouldBe(
+            keys[^10..].Count(key => cluster['a'].GetOwner(key).Name == "b"));
     });
 
     private static void Run(Func<ChangingCluster, Task> test) =>

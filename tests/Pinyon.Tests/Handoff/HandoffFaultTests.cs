@@ -42,7 +42,7 @@ public sealed class HandoffFaultTests
         await cluster['a'].LeaveAsync();
         _ = cluster['b'].LeaveAsync();
 
-        PeerReply again = await cluster['b'].Handler.AnswerAsync(gift!, Cancellation);
+        PeerReply again = await cluster['b'].Handler.HandleAsync(gift!, Cancellation);
 
         again.Results[0].Value.ToArray().ShouldBe(gift!.Items[0].Value.ToArray());
     });
@@ -141,7 +141,7 @@ public sealed class HandoffFaultTests
         bool isOver = false;
         cluster.Start("c", "abc");
         cluster.Transport.BeforeDelivery = (_, request) =>
-            request.Operation is not PeerOperation.Give || (!isOver && !IsGift(request)) ? default
+            request.Operation is not PeerOperation.MigrateSlots || (!isOver && !IsGift(request)) ? default
                 : new ValueTask(isOver ? new TaskCompletionSource().Task : late.Task);
         cluster.Set("abc");
         await cluster.PassAsync(500);
@@ -155,7 +155,7 @@ public sealed class HandoffFaultTests
         HoldersOfAll().ShouldBe(1);
 
         int HoldersOfAll() => Enumerable.Range(0, KeySlot.Count)
-            .Max(slot => "abc".Count(name => cluster[name].View.IsMine(slot)));
+            .Max(slot => "abc".Count(name => cluster[name].View.IsServing(slot)));
     });
 
     [Fact]
@@ -165,14 +165,14 @@ public sealed class HandoffFaultTests
         cluster.Start("d", "abcde");
         cluster.Start("e", "abcde");
         cluster.Transport.BeforeDelivery = (to, request) =>
-            to.Name == "d" && request.Operation is PeerOperation.Give or PeerOperation.Take
+            to.Name == "d" && request.Operation is PeerOperation.MigrateSlots or PeerOperation.ImportSlots
                 ? new ValueTask(new TaskCompletionSource().Task)
                 : default;
 
         cluster.Set("abcde");
         await cluster.PassAsync(30_000);
 
-        cluster['e'].View.States.In(SlotState.Awaited).IsEmpty.ShouldBeTrue();
+        cluster['e'].View.States.GetSlots(SlotState.Importing).IsEmpty.ShouldBeTrue();
         await ShouldHaveAllAsync(cluster, "abce");
     });
 
@@ -207,7 +207,7 @@ public sealed class HandoffFaultTests
         await cluster.SetAsync('a', key, "old");
         cluster.Start("d", "abcd");
         foreach (char name in "bcd") cluster.SetAt(name, "abcd");
-        while (!cluster['d'].View.IsMine(key.Slot)) await cluster.PassAsync(10);
+        while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
 
         await (isByTag ? cluster.On('a').RemoveByTagAsync("tag").AsTask() : cluster.On('a').ClearAsync().AsTask());
 
@@ -219,18 +219,18 @@ public sealed class HandoffFaultTests
     public void Slot_GivenToAMemberThatDoesNotOwnItAnyMore_GoesOnToItsOwner() => Run("ab", async cluster =>
     {
         // As if b had been lost, and returned just before.
-        var offer = new SlotGive(
-            SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", Receiver: 0, IsLeaving: true);
+        var offer = new MigrationRequest(
+            SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", TargetRunId: 0, IsLeaving: true);
         PeerResult answer = await AskAsync(offer);
-        await AskAsync(offer with { Receiver = answer.Version });
+        await AskAsync(offer with { TargetRunId = answer.Version });
         await cluster.PassAsync(1_000);
 
         cluster.ShouldBeSettled("ab");
 
-        async Task<PeerResult> AskAsync(SlotGive give)
+        async Task<PeerResult> AskAsync(MigrationRequest give)
         {
-            PeerRequest request = give.ToRequest(ring: 0, clock: give.Receiver, notAfter: ulong.MaxValue);
-            return (await cluster['a'].Handler.AnswerAsync(request, CancellationToken.None)).Results[0];
+            PeerRequest request = give.ToRequest(ringChecksum: 0, clock: give.TargetRunId, notAfter: ulong.MaxValue);
+            return (await cluster['a'].Handler.HandleAsync(request, CancellationToken.None)).Results[0];
         }
     });
 
@@ -244,13 +244,13 @@ public sealed class HandoffFaultTests
             {
                 if (request.Operation is not PeerOperation.Replicate) return;   // b has the entry now
                 cluster.Transport.BeforeReply = null;
-                cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Silent);
+                cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
                 await cluster.On('a').RemoveAsync(key, Cancellation);
             };
 
             Task leave = cluster['a'].LeaveAsync(Cancellation);
             await cluster.PassAsync(3_000);
-            cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Up);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
             await leave;
             await cluster.StopAsync('a');
 
@@ -258,7 +258,7 @@ public sealed class HandoffFaultTests
         });
 
     private static bool IsGift(PeerRequest request) =>
-        request.Operation is PeerOperation.Give && request.Items[0].Expected != 0;
+        request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0;
 
     private static void Run(string names, Func<ChangingCluster, Task> test, int replicas = 0) =>
         ChangingCluster.Run(names, ChangingCluster.Group(replicas), test);
@@ -283,10 +283,10 @@ public sealed class HandoffFaultTests
     /// <summary>A member that says it takes every slot.</summary>
     private sealed class Greedy(IPeerHandler member) : IPeerHandler
     {
-        public async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
+        public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
         {
-            PeerReply reply = await member.AnswerAsync(request, cancellationToken);
-            if (request.Operation is not PeerOperation.Give || IsGift(request)) return reply;
+            PeerReply reply = await member.HandleAsync(request, cancellationToken);
+            if (request.Operation is not PeerOperation.MigrateSlots || IsGift(request)) return reply;
             byte[] all = SlotSet.All.ToBytes();
             return reply with { Results = [reply.Results[0] with { Value = all }] };
         }

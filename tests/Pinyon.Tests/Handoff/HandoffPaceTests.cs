@@ -29,8 +29,8 @@ public sealed class HandoffPaceTests
             Task leave = cluster['c'].LeaveAsync();
             await cluster.PassAsync(6_000);
 
-            cluster['c'].Statistics.Handoff.SlotsLeaving.ShouldBePositive();
-            cluster['c'].Statistics.Handoff.Bytes.ShouldBePositive();
+            cluster['c'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
+            cluster['c'].Statistics.Migration.Bytes.ShouldBePositive();
             cluster.Log.Texts.ShouldContain(line => line.Contains("Slot migration is in progress"));
             await leave;
             (cluster.Time.Elapsed - start).TotalSeconds.ShouldBe(10, tolerance: 0.5);
@@ -43,7 +43,7 @@ public sealed class HandoffPaceTests
         {
             await BeginJoinAsync(cluster);
             await cluster.PassAsync(400);
-            cluster['a'].Statistics.Handoff.Entries.ShouldBeInRange(3_000, 9_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBeInRange(3_000, 9_000);
             await cluster.PassAsync(10_000);
 
             Task leave = cluster['c'].LeaveAsync();
@@ -64,7 +64,7 @@ public sealed class HandoffPaceTests
             await (isOffTheList ? cluster.ChangeAsync("ac") : cluster['a'].PingAsync("b"));
             await cluster.PassAsync(100);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Fact]
@@ -100,11 +100,11 @@ public sealed class HandoffPaceTests
             CacheKey[] others = [.. ChangingCluster.KeysOf(("ab", 'a')).Take(40_000)];
             foreach (CacheKey key in others) await cluster.On('a').RemoveAsync($"{{{key}}}gone");
 
-            cluster.SetLinks("c", "ab", InProcessLink.Up);
+            cluster.SetLinks("c", "ab", InProcessLinkState.Up);
             await cluster.ChangeAsync("abc");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Fact]
@@ -114,11 +114,11 @@ public sealed class HandoffPaceTests
             await BeginJoinAsync(cluster);
             await cluster.PassAsync(100);
 
-            cluster.Transport.Set(cluster['c'].Self, cluster['a'].Self, InProcessLink.Refused);
+            cluster.Transport.SetLink(cluster['c'].Self, cluster['a'].Self, InProcessLinkState.Refused);
             await cluster['c'].PingAsync("a");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Theory]
@@ -139,7 +139,7 @@ public sealed class HandoffPaceTests
             await cluster.ChangeAsync("ac");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Theory]
@@ -157,12 +157,12 @@ public sealed class HandoffPaceTests
                 await cluster.SetAsync('a', key, "short");
             }
 
-            cluster.SetLinks("a", "c", InProcessLink.Up);
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
             cluster.SetAt('a', "ac");
             if (listOfOwner != "ac") cluster.SetAt('c', "ac");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Theory]
@@ -184,7 +184,7 @@ public sealed class HandoffPaceTests
             cluster.Start("c", "ac");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Handoff.Entries.ShouldBe(10_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
         });
 
     [Fact]
@@ -199,7 +199,7 @@ public sealed class HandoffPaceTests
             await cluster.SetAsync('a', ChangingCluster.KeyInOrder("abc"), "at once");
 
             cluster.Time.Elapsed.ShouldBe(start);
-            cluster['a'].Statistics.Handoff.SlotsLeaving.ShouldBePositive();
+            cluster['a'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
         });
 
     [Fact]
@@ -216,9 +216,9 @@ public sealed class HandoffPaceTests
             await BeginJoinAsync(cluster, valueLength: 800);
 
             await cluster.PassAsync(58_000);
-            largestCall.ShouldBe(BackgroundPace.EntriesPerCall);
+            largestCall.ShouldBe(MigrationThrottle.MaxEntriesPerCall);
             await cluster.PassAsync(5_000);
-            largestCall.ShouldBeGreaterThan(BackgroundPace.EntriesPerCall);
+            largestCall.ShouldBeGreaterThan(MigrationThrottle.MaxEntriesPerCall);
         });
 
     [Fact]

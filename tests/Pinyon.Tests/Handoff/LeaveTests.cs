@@ -11,7 +11,7 @@ public sealed class LeaveTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "kept");
-            cluster.SetLinks("a", "bc", InProcessLink.Silent);
+            cluster.SetLinks("a", "bc", InProcessLinkState.Silent);
             await cluster.ChangeAsync("bc");
 
             await cluster['b'].LeaveAsync();
@@ -27,11 +27,11 @@ public sealed class LeaveTests
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('a', "b");
-            cluster.SetLinks("a", "b", InProcessLink.Up);
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
 
             await cluster['a'].LeaveAsync();
 
-            cluster['a'].View.Mine.Count.ShouldBe(0, "it would accept writes until it ends");
+            cluster['a'].View.ServedSlots.Count.ShouldBe(0, "it would accept writes until it ends");
         });
 
     [Theory]
@@ -50,7 +50,7 @@ public sealed class LeaveTests
             await cluster.PassAsync(3_000);
 
             await cluster.SetAsync('a', key, "late");
-            cluster.SetLinks("a", "b", InProcessLink.Up);
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
             await leave;
             await cluster.StopAsync('a');
 

@@ -37,7 +37,7 @@ public sealed class LoadsDuringLossTests
             await cluster.PassAsync(5_000);
             await cluster.On('b').GetAsync(key);
 
-            cluster.SetLinks("a", "b", InProcessLink.Up);
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             (await cluster.GetAsync('a', key)).ShouldNotBe("older");
@@ -92,7 +92,7 @@ public sealed class LoadsDuringLossTests
         });
     }
 
-    private static GroupOptions GroupOf(Loader loader) =>
+    private static GroupOptions GroupOf(CacheLoader loader) =>
         ChangingCluster.Group().With(group =>
         {
             group.Loader = loader;

@@ -94,8 +94,8 @@ public sealed class MovingFlightTests
 
     private static Task<PeerReply> LoadFinallyAsync(ChangingCluster cluster, char node, CacheKey key)
     {
-        var header = new PeerHeader(cluster[node].Ring, Clock: 0, Final: true, NotAfter: 0, Wait: 2000);
-        return cluster[node].Handler.AnswerAsync(
+        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0, WaitMilliseconds: 2000);
+        return cluster[node].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Load, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]),
             TestContext.Current.CancellationToken).AsTask();
     }

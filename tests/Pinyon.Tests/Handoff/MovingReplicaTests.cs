@@ -104,7 +104,7 @@ public sealed class MovingReplicaTests
     public void Replica_OfANextOwnerThatLearnsWhatItMissed_LearnsItFromThatOwner() => RunWithAMissedWrite(
         async cluster =>
         {
-            cluster.Transport.Set(A, C, InProcessLink.Silent);
+            cluster.Transport.SetLink(A, C, InProcessLinkState.Silent);
             await cluster.SetAsync('a', Key, "three");
             await cluster.ChangeAsync("bc");
             await ReachAgainAsync(cluster);
@@ -150,7 +150,7 @@ public sealed class MovingReplicaTests
         ChangingCluster.Run("abc", group ?? Kept, async cluster =>
         {
             await cluster.SetAsync('c', Key, "one");
-            cluster.Transport.Set(A, B, InProcessLink.Silent);
+            cluster.Transport.SetLink(A, B, InProcessLinkState.Silent);
             await cluster.SetAsync('c', Key, "two");
             await test(cluster);
         });
@@ -165,7 +165,7 @@ public sealed class MovingReplicaTests
     /// <summary>Lets b learn what it has missed.</summary>
     private static Task ReachAgainAsync(ChangingCluster cluster)
     {
-        cluster.Transport.Set(A, B, InProcessLink.Up);
+        cluster.Transport.SetLink(A, B, InProcessLinkState.Up);
         return cluster.PassAsync(5000);
     }
 

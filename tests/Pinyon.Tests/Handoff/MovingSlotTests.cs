@@ -21,12 +21,12 @@ public sealed class MovingSlotTests
             await cluster.SetAsync('a', Key, "old");
             await cluster.GetAsync('b', Key);
             await cluster.GetAsync('b', Key);
-            cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Refused);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
             Task write = cluster.SetAsync('a', Key, "new");
             cluster.Set("abcd");
             await cluster.PassAsync(500);
 
-            (write.IsCompleted, cluster['d'].View.IsMine(Key.Slot)).ShouldBe((false, false));
+            (write.IsCompleted, cluster['d'].View.IsServing(Key.Slot)).ShouldBe((false, false));
             await write;
 
             cluster.KeptAt('d', Key).ShouldBe("new");
@@ -47,12 +47,12 @@ public sealed class MovingSlotTests
             cluster.Set("abcd");
             await cluster.PassAsync(500);
 
-            (write.IsCompleted, cluster['d'].View.IsMine(Key.Slot)).ShouldBe((false, false));
+            (write.IsCompleted, cluster['d'].View.IsServing(Key.Slot)).ShouldBe((false, false));
             replicated.SetResult();
             await write;
             await cluster.PassAsync(500);
 
-            cluster['d'].View.IsMine(Key.Slot).ShouldBeTrue();
+            cluster['d'].View.IsServing(Key.Slot).ShouldBeTrue();
         });
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class MovingSlotTests
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
-            cluster.Transport.Set(TestCluster.MemberNamed("a"), InProcessLink.Refused);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
             await cluster.SetAsync('c', key, "new");
 
             await cluster.ChangeAsync("bc");
@@ -137,14 +137,14 @@ public sealed class MovingSlotTests
             await cluster.SetAsync('a', Key, "one");
             await cluster.GetAsync('b', Key);
             await cluster.GetAsync('b', Key);
-            int calls = cluster.Transport.Calls(TestCluster.MemberNamed("d"), PeerOperation.Get);
+            int calls = cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get);
             (await cluster.GetAsync('b', Key)).ShouldBe("one");
-            cluster.Transport.Calls(TestCluster.MemberNamed("d"), PeerOperation.Get).ShouldBe(calls, "from a copy");
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get).ShouldBe(calls, "from a copy");
 
             await cluster.SetAsync('c', Key, "two");
 
             (await cluster.GetAsync('b', Key)).ShouldBe("two");
-            cluster.Transport.Calls(TestCluster.MemberNamed("b"), PeerOperation.Revoke).ShouldBe(1);
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Invalidate).ShouldBe(1);
         });
 
     [Fact]
@@ -166,8 +166,8 @@ public sealed class MovingSlotTests
 
     private static async Task RedirectAsync(ChangingCluster cluster, char node)
     {
-        var header = new PeerHeader(cluster[node].Ring, Clock: 0, Final: true, NotAfter: ulong.MaxValue);
-        await cluster[node].Handler.AnswerAsync(
+        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
+        await cluster[node].Handler.HandleAsync(
             new PeerRequest(
                 PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(Key, "x"u8.ToArray())]),
             TestContext.Current.CancellationToken);

@@ -66,7 +66,7 @@ public sealed class OverflowTests
         await HealAsync(cluster);
 
         (await cluster.GetAsync('b', key)).ShouldBe(value);
-        cluster['a'].View.Links[0].Missed.Forgotten.ShouldBePositive();
+        cluster['a'].View.Links[0].Hints.ResyncGeneration.ShouldBePositive();
     });
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class OverflowTests
             await cluster.CutOffAsync('a', "bc");
             await OverflowBacklogAsync(cluster, key);
             await cluster.SetAsync('a', key, "instead");
-            cluster.SetLinks("a", "c", InProcessLink.Up);
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
 
             await cluster.StopAsync('b');
@@ -122,7 +122,7 @@ public sealed class OverflowTests
         cluster.Transport.BeforeDelivery = (to, request) => to.Name is "a" ? Refuse(request) : default;
         await HealAsync(cluster);
 
-        cluster['a'].View.Links[0].Missed.IsSettled.ShouldBeTrue();
+        cluster['a'].View.Links[0].Hints.IsCaughtUp.ShouldBeTrue();
         cluster.KeptAt('b', key).ShouldBeNull();
     });
 
@@ -168,7 +168,7 @@ public sealed class OverflowTests
 
     private static Task HealAsync(ChangingCluster cluster)
     {
-        cluster.SetLinks("a", "b", InProcessLink.Up);
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
         return cluster.PassAsync(20_000);
     }
 
@@ -178,7 +178,7 @@ public sealed class OverflowTests
         {
             CacheKey key = KeyOfB();
             await cluster.SetAsync('a', key, "old");
-            cluster.SetLinks("a", "b", InProcessLink.Silent);
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
             await cluster['a'].PingAsync("b", CancellationToken.None);
             await test(cluster, key);
         });

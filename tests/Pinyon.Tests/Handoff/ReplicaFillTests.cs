@@ -44,10 +44,10 @@ public sealed class ReplicaFillTests
     public void Replica_ThatMissedMoreThanWaitsForIt_GetsEverything() => Run("ab", async cluster =>
     {
         foreach (char name in "ab") await cluster[name].JoinAsync(TestContext.Current.CancellationToken);
-        cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Refused);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
         CacheKey[] keys = [.. Enumerable.Range(0, 200_000)
             .Select(i => new CacheKey($"{i}"))
-            .Where(key => cluster['a'].OwnerOf(key).Name == "a")
+            .Where(key => cluster['a'].GetOwner(key).Name == "a")
             .Take(70_000)];
         foreach (CacheKey[] some in keys.Chunk(1_000))
         {
@@ -56,7 +56,7 @@ public sealed class ReplicaFillTests
                 TestContext.Current.CancellationToken);
         }
 
-        cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Up);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
         await cluster.PassAsync(20_000);
         await cluster.StopAsync('a');
 

@@ -80,10 +80,10 @@ public sealed class ReplicaRecoveryTests
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
         await cluster.SetAsync('a', key, "kept");
-        var write = new ReplicaWrite(key, (await cluster.On('a').TryGetAsync(key))!.Value.Version) { IsInstead = true };
+        var write = new ReplicaWrite(key, (await cluster.On('a').GetIfPresentAsync(key))!.Value.Version) { IsFallbackWrite = true };
 
-        await cluster['c'].OwnerFor(PinyonNodeOptions.DefaultGroup).Replicas.Calls
-            .CatchUpAsync(cluster['c'].View.Find("a")!, [write]);
+        await cluster['c'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Replicas.Sender
+            .SendHintsAsync(cluster['c'].View.FindLink("a")!, [write]);
 
         (await cluster.GetAsync('a', key)).ShouldBe("kept");
     });

@@ -13,7 +13,7 @@ public sealed class ReturningOwnerTests
     {
         await cluster.SetAsync('a', Key, "instead");
         cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(request is { Operation: PeerOperation.Give, Items: [{ Expected: > 0 }] } ? 400 : 0);
+            await cluster.PassAsync(request is { Operation: PeerOperation.MigrateSlots, Items: [{ ExpectedVersion: > 0 }] } ? 400 : 0);
         cluster.Transport.BeforeReply = async (to, request) =>
         {
             if (to.Name is not "b" || request.Operation is not PeerOperation.Replicate) return;
@@ -32,7 +32,7 @@ public sealed class ReturningOwnerTests
         cluster.Transport.BeforeReply = async (_, _) =>
         {
             cluster.Transport.BeforeReply = null;
-            await cluster.On('a').AsSecondLevel().ClearAsync(tag: null, CancellationToken.None);
+            await cluster.On('a').AsL2Cache().ClearAsync(tag: null, CancellationToken.None);
         };
 
         await HealAsync(cluster);
@@ -42,7 +42,7 @@ public sealed class ReturningOwnerTests
 
     private static Task HealAsync(ChangingCluster cluster)
     {
-        cluster.SetLinks("a", "b", InProcessLink.Up);
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
         return cluster.PassAsync(5_000);
     }
 
@@ -50,7 +50,7 @@ public sealed class ReturningOwnerTests
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Key, "old");
-            cluster.SetLinks("a", "b", InProcessLink.Silent);
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
             await cluster['a'].PingAsync("b", CancellationToken.None);
             await test(cluster);
         });

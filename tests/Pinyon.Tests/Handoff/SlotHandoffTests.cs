@@ -35,7 +35,7 @@ public sealed class SlotHandoffTests
         {
             Name = "b",
             Membership = list,
-            Transport = cluster.Transport.From(b, cluster.Time),
+            Transport = cluster.Transport.CreateSender(b, cluster.Time),
             MemoryBytes = 16 << 20,
             TimeProvider = cluster.Time,
             WaitForJoin = true,
@@ -43,11 +43,11 @@ public sealed class SlotHandoffTests
 
         list.Set([a, b]);   // and now its source may find out that the name is taken
         await cluster.PassAsync(5_000);
-        cluster.Transport.Calls(a, PeerOperation.Take).ShouldBe(0);
+        cluster.Transport.GetRequestCount(a, PeerOperation.ImportSlots).ShouldBe(0);
 
         _ = node.JoinAsync(CancellationToken.None);
         await cluster.PassAsync(100);
-        cluster.Transport.Calls(a, PeerOperation.Take).ShouldBePositive();
+        cluster.Transport.GetRequestCount(a, PeerOperation.ImportSlots).ShouldBePositive();
     });
 
     [Fact]
@@ -73,12 +73,12 @@ public sealed class SlotHandoffTests
     public void Node_ThatLeavesWhileTheOnlyOtherOneIsFrozen_WaitsForIt() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
-        cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Held);
-        await cluster['a'].View.Links[0].AnswersAsync();
+        cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Held);
+        await cluster['a'].View.Links[0].ProbeAsync();
 
         Task leave = cluster['a'].LeaveAsync();
         await cluster.PassAsync(4000);
-        cluster.Transport.Set(TestCluster.MemberNamed("b"), InProcessLink.Up);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
         await leave;
         await cluster.StopAsync('a');
 
@@ -169,12 +169,12 @@ public sealed class SlotHandoffTests
         cluster.Start("d", "abcd");
         cluster.Set("abcd");
         await cluster.PassAsync(100);
-        cluster.Transport.Set(TestCluster.MemberNamed("a"), InProcessLink.Refused);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
 
         await cluster.PassAsync(5000);
 
         CacheKey key = KeysOf(("abc", 'a'), ("abcd", 'd')).First();
-        cluster['d'].View.IsMine(key.Slot).ShouldBeTrue();
+        cluster['d'].View.IsServing(key.Slot).ShouldBeTrue();
         await cluster.SetAsync('b', key, "new");
         (await cluster.GetAsync('c', key)).ShouldBe("new");
     });
@@ -206,7 +206,7 @@ public sealed class SlotHandoffTests
         Run("abc", async cluster =>
         {
             CacheKey[] keys = [.. KeysOf(("abc", 'a'), ("bc", 'b')).Take(20)];
-            Cut(cluster, 'c', InProcessLink.Refused);
+            Cut(cluster, 'c', InProcessLinkState.Refused);
             foreach ((char name, string side) in new[] { ('a', "ab"), ('b', "ab"), ('c', "c") })
             {
                 cluster.SetAt(name, side);
@@ -217,7 +217,7 @@ public sealed class SlotHandoffTests
             await cluster.PassAsync(10);
             foreach (CacheKey key in keys) await cluster.SetAsync('c', key, "new");
 
-            Cut(cluster, 'c', InProcessLink.Up);
+            Cut(cluster, 'c', InProcessLinkState.Up);
             cluster.SetAt('a', "abc");
             cluster.SetAt('b', "bc");
             cluster.SetAt('c', "bc");
@@ -259,7 +259,7 @@ public sealed class SlotHandoffTests
             isBroken = true;
             cluster.Start("d", "abcd");
             cluster.Set("abcd");
-            while (cluster['a'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (cluster['a'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
             throw new PeerException(PeerFailure.Unreachable, "It has closed the connection.");
         };
 
@@ -269,12 +269,12 @@ public sealed class SlotHandoffTests
     private static void Run(string names, Func<ChangingCluster, Task> test) =>
         ChangingCluster.Run(names, ChangingCluster.Group(), test);
 
-    private static void Cut(ChangingCluster cluster, char one, InProcessLink link)
+    private static void Cut(ChangingCluster cluster, char one, InProcessLinkState link)
     {
         foreach (char other in "abc".Replace($"{one}", ""))
         {
-            cluster.Transport.Set(TestCluster.MemberNamed($"{one}"), TestCluster.MemberNamed($"{other}"), link);
-            cluster.Transport.Set(TestCluster.MemberNamed($"{other}"), TestCluster.MemberNamed($"{one}"), link);
+            cluster.Transport.SetLink(TestCluster.MemberNamed($"{one}"), TestCluster.MemberNamed($"{other}"), link);
+            cluster.Transport.SetLink(TestCluster.MemberNamed($"{other}"), TestCluster.MemberNamed($"{one}"), link);
         }
     }
 

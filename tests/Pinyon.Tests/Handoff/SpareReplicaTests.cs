@@ -73,11 +73,11 @@ public sealed class SpareReplicaTests
     [Fact]
     public void Spare_CutOffFromTheOwner_NeverAnswersForTheSlot() => Run('b', async (cluster, key) =>
     {
-        cluster.SetLinks("a", "b", InProcessLink.Refused);
+        cluster.SetLinks("a", "b", InProcessLinkState.Refused);
 
         await cluster.PassAsync(3_000);
 
-        cluster['a'].View.IsMine(key.Slot).ShouldBeFalse();
+        cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
     });
 
     [Fact]

@@ -13,7 +13,7 @@ public sealed class SplitTests
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(3)];
             foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "old");
 
-            SetLinks(cluster, InProcessLink.Refused);
+            SetLinks(cluster, InProcessLinkState.Refused);
             foreach ((char name, string members) in new[] { ('a', "ab"), ('b', "ab"), ('c', "c") })
             {
                 cluster.SetAt(name, members);
@@ -28,7 +28,7 @@ public sealed class SplitTests
             await cluster.SetAsync('a', keys[1], "of a");
             await cluster.On('a').RemoveAsync(keys[2]);
 
-            SetLinks(cluster, InProcessLink.Up);
+            SetLinks(cluster, InProcessLinkState.Up);
             await cluster.ChangeAsync("abc");
             await cluster.PassAsync(10_000);
 
@@ -40,12 +40,12 @@ public sealed class SplitTests
             }
         });
 
-    private static void SetLinks(ChangingCluster cluster, InProcessLink link)
+    private static void SetLinks(ChangingCluster cluster, InProcessLinkState link)
     {
         foreach (string other in (string[])["a", "b"])
         {
-            cluster.Transport.Set(TestCluster.MemberNamed("c"), TestCluster.MemberNamed(other), link);
-            cluster.Transport.Set(TestCluster.MemberNamed(other), TestCluster.MemberNamed("c"), link);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("c"), TestCluster.MemberNamed(other), link);
+            cluster.Transport.SetLink(TestCluster.MemberNamed(other), TestCluster.MemberNamed("c"), link);
         }
     }
 }

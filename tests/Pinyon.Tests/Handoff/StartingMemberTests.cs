@@ -21,12 +21,12 @@ public sealed class StartingMemberTests
             var closing = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
-                if (request.Operation is PeerOperation.Take && SlotTake.Of(request).Unheld is not null)
+                if (request.Operation is PeerOperation.ImportSlots && ImportRequest.FromRequest(request).OwnerlessSlots is not null)
                 {
                     await closing.Task;
-                    hasMet |= !cluster['a'].View.States.In(SlotState.Given).IsEmpty;
+                    hasMet |= !cluster['a'].View.States.GetSlots(SlotState.Migrated).IsEmpty;
                 }
-                else if (request.Operation is PeerOperation.Give && !SlotGive.Of(request).IsOffer)
+                else if (request.Operation is PeerOperation.MigrateSlots && !MigrationRequest.FromRequest(request).IsOffer)
                 {
                     closing.TrySetResult();
                     await cluster.PassAsync(100);
@@ -39,7 +39,7 @@ public sealed class StartingMemberTests
 
             hasMet.ShouldBeTrue();
             cluster.ShouldBeSettled("ab");
-            cluster['a'].View.Links[0].Missed.Forgotten.ShouldBe(0);
+            cluster['a'].View.Links[0].Hints.ResyncGeneration.ShouldBe(0);
         });
 
     [Theory]
@@ -79,7 +79,7 @@ public sealed class StartingMemberTests
         await cluster.StopAsync('b');
         await cluster.SetAsync('a', key, "written");
         cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(request.Operation is PeerOperation.Take or PeerOperation.Give ? 500 : 0);
+            await cluster.PassAsync(request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots ? 500 : 0);
 
         cluster.Start("b", "ab");
 
@@ -132,7 +132,7 @@ public sealed class StartingMemberTests
         cluster.Move('b');
         cluster.Start("b", "abc");
         cluster.SetAt('c', "abc");
-        while (!cluster['b'].View.IsMine(key.Slot)) await cluster.PassAsync(10);
+        while (!cluster['b'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
 
         Task write = cluster.SetAsync('a', key, "new");
         await cluster.PassAsync(300);
@@ -147,7 +147,7 @@ public sealed class StartingMemberTests
     {
         foreach (char name in "abc") cluster.Start($"{name}", "abc", isReady: false);
         MemberLink[] links = [.. "abc".SelectMany(name => cluster[name].View.Links)];
-        await Task.WhenAll(links.Select(link => link.AnswersAsync()));
+        await Task.WhenAll(links.Select(link => link.ProbeAsync()));
         links.ShouldAllBe(link => link.State == LinkState.Down);
 
         await Task.WhenAll("abc".Select(name => cluster[name].JoinAsync()));

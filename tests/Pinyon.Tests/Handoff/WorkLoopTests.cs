@@ -18,11 +18,11 @@ public sealed class WorkLoopTests
 
         rounds.ShouldBe(2);
 
-        async Task<WorkRound> WorkAsync()
+        async Task<WorkRoundResult> WorkAsync()
         {
             rounds++;
             await cluster.PassAsync(10);
-            return WorkRound.Over;
+            return WorkRoundResult.Done;
         }
     });
 
@@ -34,7 +34,7 @@ public sealed class WorkLoopTests
         loop.Wake(() =>
         {
             rounds.Add((cluster.Time.Elapsed - before).TotalMilliseconds);
-            return rounds.Count < 6 ? throw new InvalidOperationException("odd") : Task.FromResult(WorkRound.Over);
+            return rounds.Count < 6 ? throw new InvalidOperationException("odd") : Task.FromResult(WorkRoundResult.Done);
         });
         await loop.WhenIdle;
 
@@ -45,7 +45,7 @@ public sealed class WorkLoopTests
     public void Wake_DuringAPause_EndsIt() => Run(async (cluster, loop) =>
     {
         int rounds = 0;
-        Func<Task<WorkRound>> work = () => Task.FromResult(++rounds < 5 ? WorkRound.Later : WorkRound.Over);
+        Func<Task<WorkRoundResult>> work = () => Task.FromResult(++rounds < 5 ? WorkRoundResult.RetryLater : WorkRoundResult.Done);
         loop.Wake(work);
         await cluster.PassAsync(360);   // 350 ms after the first round comes the fourth one, and a pause of 400 ms
         rounds.ShouldBe(4);
@@ -56,7 +56,7 @@ public sealed class WorkLoopTests
         rounds.ShouldBe(5);
     });
 
-    private static void Run(Func<ChangingCluster, WorkLoop, Task> test) =>
+    private static void Run(Func<ChangingCluster, BackgroundWorkLoop, Task> test) =>
         ChangingCluster.Run("a", ChangingCluster.Group(), cluster => test(
-            cluster, new WorkLoop(cluster['a'].Views, NullLogger.Instance, TimeSpan.FromMilliseconds(400))));
+            cluster, new BackgroundWorkLoop(cluster['a'].Views, NullLogger.Instance, TimeSpan.FromMilliseconds(400))));
 }

@@ -70,8 +70,8 @@ public sealed class DifferentViewsTests
     public void Write_WhenTheMemberThatGotItsSlotHasGivenItOnAndIsLost_FindsTheOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            await cluster['c'].Views.ChangeAsync(
-                view => view.States.With(SlotSet.Of([Lost.Slot]), SlotState.Given, cluster['b'].Self));
+            await cluster['c'].Views.UpdateSlotStatesAsync(
+                view => view.States.With(SlotSet.Of([Lost.Slot]), SlotState.Migrated, cluster['b'].Self));
             await cluster.StopAsync('b');
 
             await cluster.SetAsync('c', Lost, "written");
@@ -122,7 +122,7 @@ public sealed class DifferentViewsTests
             await cluster['a'].LeaveAsync();
             cluster.Start("d", "bcd");
             cluster.SetAt('b', "bcd");
-            while (!cluster['d'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
 
             (await cluster.GetAsync('c', key)).ShouldBe("value");
         });
@@ -163,11 +163,11 @@ public sealed class DifferentViewsTests
 
             cluster.Start("c", "abc");
             cluster.Set("abc");
-            while (!cluster['c'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['c'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
             cluster.Start("d", "abcd");
             cluster.SetAt('a', "abcd");
             cluster.SetAt('c', "abcd");
-            while (!cluster['d'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
             haveJoined.SetResult();   // b only knows of c, and c names d
 
             (await read).ShouldBe("value");

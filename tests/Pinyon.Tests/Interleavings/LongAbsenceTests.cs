@@ -9,7 +9,7 @@ namespace Pinyon.Tests.Interleavings;
 /// <summary>A process returns that the others took off their list more than a tombstone's life ago (R7, R8).</summary>
 public sealed class LongAbsenceTests
 {
-    private const double TooLong = EntryTimes.TombstoneLife + 60_000;
+    private const double TooLong = ExpirationPolicy.TombstoneLifetime + 60_000;
 
     private static readonly CacheKey[] OfC = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(3)];
 
@@ -99,11 +99,11 @@ public sealed class LongAbsenceTests
             await cluster.ChangeAsync("ab");
             await cluster.PassAsync(5_000);
             cluster.Start("c", "abc");
-            var warning = new SlotGive(SlotSet.All, "a") { Away = 4_000, Side = 2 << 16 };
+            var warning = new MigrationRequest(SlotSet.All, "a") { OutageMilliseconds = 4_000, PartitionRank = 2 << 16 };
 
-            cluster['c'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
-            cluster['b'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
-            cluster['b'].Absences.Heed(warning, SlotSet.All).IsEmpty.ShouldBeTrue("others may have brought entries");
+            cluster['c'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
+            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
+            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue("others may have brought entries");
         });
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class LongAbsenceTests
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey[] keys = [.. "abcd".Select(name => ChangingCluster.KeyOf(("abcd", name)))];
-            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, cluster['a'].OwnerOf(key).Name);
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, cluster['a'].GetOwner(key).Name);
             await SplitAsync(cluster, "ad", "bc", "bc");
             await cluster.PassAsync(TooLong);
 
@@ -131,7 +131,7 @@ public sealed class LongAbsenceTests
             cluster.Set("a");
             await cluster.PassAsync(1);
 
-            cluster['a'].Absences.Count.ShouldBe(1_024);
+            cluster['a'].ResurrectionGuard.Count.ShouldBe(1_024);
         });
 
     private static async Task FloodAsync(ChangingCluster cluster, char name)
@@ -142,7 +142,7 @@ public sealed class LongAbsenceTests
     private static async Task SplitAsync(ChangingCluster cluster, string side, string other, string listOfOther)
     {
         await cluster.PassAsync(1_000);
-        cluster.SetLinks(side, other, InProcessLink.Silent);
+        cluster.SetLinks(side, other, InProcessLinkState.Silent);
         foreach (char name in side) cluster.SetAt(name, side);
         foreach (char name in other) cluster.SetAt(name, listOfOther);
         await cluster.PassAsync(10_000);
@@ -150,7 +150,7 @@ public sealed class LongAbsenceTests
 
     private static async Task HealAsync(ChangingCluster cluster, string side, string other, string order)
     {
-        cluster.SetLinks(side, other, InProcessLink.Up);
+        cluster.SetLinks(side, other, InProcessLinkState.Up);
         foreach (char name in order)
         {
             cluster.SetAt(name, side + other);

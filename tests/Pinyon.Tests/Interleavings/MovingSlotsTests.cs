@@ -35,7 +35,7 @@ public sealed class MovingSlotsTests
             cluster.Start("e", "abcde");
             cluster.Set("abcde");
             await cluster.PassAsync(100);
-            cluster['a'].View.IsMine(twice.Slot).ShouldBeTrue("its entries are still on their way to d");
+            cluster['a'].View.IsServing(twice.Slot).ShouldBeTrue("its entries are still on their way to d");
             await cluster.SetAsync('e', twice, "new");
             arrives.SetResult();
             await cluster.PassAsync(5000);
@@ -59,7 +59,7 @@ public sealed class MovingSlotsTests
             while (_loader.Calls.Count == 0) await cluster.PassAsync(1);
 
             await cluster['a'].LeaveAsync();
-            cluster['b'].View.IsMine(key.Slot).ShouldBeTrue("the load does not hold the slot up");
+            cluster['b'].View.IsServing(key.Slot).ShouldBeTrue("the load does not hold the slot up");
             await cluster.SetAsync('c', key, "written");
             _loader.Release(ScriptedLoader.Text("loaded"));
 
@@ -78,7 +78,7 @@ public sealed class MovingSlotsTests
             await cluster.SetAsync('c', key, "old");
             cluster.Start("a", "abc");
             cluster.Set("abc");
-            while (!cluster['a'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['a'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
             await cluster.SetAsync('c', key, "new");
 
             await cluster.StopAsync('a');
@@ -98,20 +98,20 @@ public sealed class MovingSlotsTests
             var asksAgain = new TaskCompletionSource();
             int asked = 0;
             cluster.Transport.BeforeDelivery = (member, request) => new ValueTask(
-                request.Operation is PeerOperation.Take && member.Name == "a" && ++asked > 1
+                request.Operation is PeerOperation.ImportSlots && member.Name == "a" && ++asked > 1
                     ? asksAgain.Task
                     : Task.CompletedTask);
 
             cluster.Start("d", "abd");
             while (asked < 2) await cluster.PassAsync(1);
             cluster.Set("abd");
-            while (!cluster['d'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
             await cluster.SetAsync('d', key, "new");
             asksAgain.SetResult();
 
             for (int i = 0; i < 100; i++)
             {
-                cluster['a'].View.IsMine(key.Slot).ShouldBeFalse();
+                cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
                 foreach (char name in "abd") (await cluster.GetAsync(name, key)).ShouldBe("new");
                 await cluster.PassAsync(i);
             }
@@ -125,16 +125,16 @@ public sealed class MovingSlotsTests
             await cluster.SetAsync('b', key, "old");
             cluster.Start("c", "abc");
             cluster.Set("abc");
-            while (!cluster['c'].View.IsMine(key.Slot)) await cluster.PassAsync(1);
+            while (!cluster['c'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
 
             // Its last word comes when a has forgotten what it had of the slot.
             var isForgotten = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (_, request) => new ValueTask(
-                request.Operation is PeerOperation.Give && request.Items[0].Expected != 0
+                request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0
                     ? isForgotten.Task
                     : Task.CompletedTask);
             Task leaves = cluster['c'].LeaveAsync();
-            await cluster.PassAsync(cluster['a'].Views.LongestFarewell.TotalMilliseconds + 100);
+            await cluster.PassAsync(cluster['a'].Views.OldViewTimeout.TotalMilliseconds + 100);
             isForgotten.SetResult();
             await leaves;
 
@@ -153,7 +153,7 @@ public sealed class MovingSlotsTests
             await cluster['d'].LeaveAsync();
             var isReplica = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (_, request) => new ValueTask(
-                request.Operation is PeerOperation.Give && request.Items[0].Expected != 0
+                request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0
                     ? isReplica.Task
                     : Task.CompletedTask);
 

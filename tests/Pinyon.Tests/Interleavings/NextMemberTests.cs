@@ -15,11 +15,11 @@ public sealed class NextMemberTests : IAsyncDisposable
     public void Replica_ThatReturnsWithoutTheOwner_GetsWhatWasWrittenInPlaceOfBoth() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "old");
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
-        _cluster.Set(_cluster.Replica, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Refused);
         await _cluster.SetAsync(_cluster.Other, "new");
 
-        _cluster.Set(_cluster.Replica, InProcessLink.Up);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Up);
         await Task.Delay(TimeSpan.FromSeconds(3), _cluster.Time, TestContext.Current.CancellationToken);
 
         (await _cluster.GetAsync(_cluster.Other)).ShouldBe("new");
@@ -29,7 +29,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     public void LongWrite_ThatAFrozenOwnerMayStillApply_IsNotMadeAgain() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Replica, "old");
-        _cluster.Set(_cluster.Owner, InProcessLink.Held);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
 
         await Assert.ThrowsAsync<CacheException>(() => _cluster.SetAsync(_cluster.Replica, new string('x', 70_000)));
 
@@ -40,11 +40,11 @@ public sealed class NextMemberTests : IAsyncDisposable
     public void Request_ThatOvertakesTheSlotOfALeavingMember_IsSentBack() => _cluster.Run(async () =>
     {
         PinyonNode next = _cluster[_cluster.Replica];
-        next.View.Find(_cluster.Owner)!.IsLeaving = true;
-        var header = new PeerHeader(next.Ring, Clock: 0, Final: true, NotAfter: 0);
+        next.View.FindLink(_cluster.Owner)!.IsLeaving = true;
+        var header = new PeerHeader(next.RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
         var get = new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem(_cluster.Key)]);
 
-        PeerReply reply = await next.Handler.AnswerAsync(get, TestContext.Current.CancellationToken);
+        PeerReply reply = await next.Handler.HandleAsync(get, TestContext.Current.CancellationToken);
 
         (reply.Results[0].Status, reply.Results[0].Owner?.Name).ShouldBe((PeerStatus.Moved, _cluster.Owner));
     });

@@ -51,7 +51,7 @@ public sealed class RemovalsTests
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.SetAsync('b', Key, "old");
-            SetLinksOfA(cluster, InProcessLink.Silent);
+            SetLinksOfA(cluster, InProcessLinkState.Silent);
             try
             {
                 await RemoveAsync(cluster.On('c'), Key, removal);
@@ -61,27 +61,27 @@ public sealed class RemovalsTests
                 fault.Message.ShouldContain("The operation failed on a");
             }
 
-            await cluster.PassAsync(3 * EntryTimes.TombstoneLife);
-            SetLinksOfA(cluster, InProcessLink.Up);
+            await cluster.PassAsync(3 * ExpirationPolicy.TombstoneLifetime);
+            SetLinksOfA(cluster, InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
             foreach (char name in "abc") (await cluster.GetAsync(name, Key)).ShouldBeNull();
         });
 
-    private static Task RemoveAsync(Group group, CacheKey key, string removal) => removal switch
+    private static Task RemoveAsync(CacheGroup group, CacheKey key, string removal) => removal switch
     {
         "remove" => group.RemoveAsync(key).AsTask(),
         "clear" => group.ClearAsync().AsTask(),
         _ => group.RemoveByTagAsync("tag").AsTask(),
     };
 
-    private static void SetLinksOfA(ChangingCluster cluster, InProcessLink link)
+    private static void SetLinksOfA(ChangingCluster cluster, InProcessLinkState link)
     {
         Member a = TestCluster.MemberNamed("a");
         foreach (Member other in (Member[])[TestCluster.MemberNamed("b"), TestCluster.MemberNamed("c")])
         {
-            cluster.Transport.Set(a, other, link);
-            cluster.Transport.Set(other, a, link);
+            cluster.Transport.SetLink(a, other, link);
+            cluster.Transport.SetLink(other, a, link);
         }
     }
 }

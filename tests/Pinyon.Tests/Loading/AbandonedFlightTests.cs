@@ -53,12 +53,12 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
         call.Text.SetResult("old");
 
         ScriptedLoader.TextOf(await wanted).ShouldBe("old");
-        (await Owner.TryGetAsync(Left, Cancellation)).ShouldBeNull();
+        (await Owner.GetIfPresentAsync(Left, Cancellation)).ShouldBeNull();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group Owner => _cluster[_cluster["a"].OwnerOf(Left).Name].Group("default");
+    private CacheGroup Owner => _cluster[_cluster["a"].GetOwner(Left).Name].GetGroup("default");
 
     /// <summary>Asks for both keys, lets another caller ask for one of them, and cancels.</summary>
     private async Task<(Call Call, Task<CacheEntry?> Wanted)> LeaveAsync()

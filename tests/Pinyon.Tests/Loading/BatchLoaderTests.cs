@@ -37,13 +37,13 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         _batches.Count.ShouldBe(3);
         foreach (CacheKey[] batch in _batches)
         {
-            string owner = _cluster["a"].OwnerOf(batch[0]).Name;
-            batch.ShouldBe(Keys.Where(key => _cluster["a"].OwnerOf(key).Name == owner), ignoreOrder: true);
+            string owner = _cluster["a"].GetOwner(batch[0]).Name;
+            batch.ShouldBe(Keys.Where(key => _cluster["a"].GetOwner(key).Name == owner), ignoreOrder: true);
         }
 
         foreach (string other in (string[])["b", "c"])
         {
-            _cluster.Transport.Calls(TestCluster.MemberNamed(other), PeerOperation.Load).ShouldBe(1);
+            _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(other), PeerOperation.Load).ShouldBe(1);
         }
     }
 
@@ -88,11 +88,11 @@ public sealed class BatchLoaderTests : IAsyncDisposable
             BatchLoader = (keys, _, _) => ValueTask.FromResult<IReadOnlyList<LoadResult>>([LoadResult.NotFound]),
         });
 
-        IReadOnlyList<BatchGetResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["a"].GetGroup("default").GetManyAsync(Keys, Cancellation);
 
         found.ShouldAllBe(result => result.Error!.Failure == CacheFailure.LoadFailed);
         found[0].Error!.Message.ShouldStartWith("The loader returned 1 results for ");
-        (await cluster["a"].Group("default").GetAsync("pine", Cancellation)).ShouldBeNull();
+        (await cluster["a"].GetGroup("default").GetAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         };
         await using var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = loader.LoadAsync });
 
-        IReadOnlyList<BatchGetResult> found = await cluster["a"].Group("default").GetManyAsync(Keys, Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["a"].GetGroup("default").GetManyAsync(Keys, Cancellation);
 
         found.Select(result => Encoding.UTF8.GetString(result.Entry!.Value.Value.Span))
             .ShouldBe(Keys.Select(key => $"of {key}"));
@@ -140,5 +140,5 @@ public sealed class BatchLoaderTests : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

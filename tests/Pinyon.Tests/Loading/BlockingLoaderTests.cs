@@ -26,7 +26,7 @@ public sealed class BlockingLoaderTests : IDisposable
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = loads,
         });
-        Group owner = OwnerOf(cluster, "{t}");
+        CacheGroup owner = OwnerOf(cluster, "{t}");
         Task<CacheEntry?>[] asked =
             [.. Enumerable.Range(0, loads).Select(i => owner.GetAsync($"{{t}}{i}", Cancellation).AsTask())];
         try
@@ -54,7 +54,7 @@ public sealed class BlockingLoaderTests : IDisposable
             LoadTimeout = TimeSpan.FromSeconds(1),
             MaxConcurrentLoads = 1,
         });
-        Group owner = OwnerOf(cluster, "{t}");
+        CacheGroup owner = OwnerOf(cluster, "{t}");
         Task<CacheEntry?> blocked = owner.GetAsync("{t}1", Cancellation).AsTask();
         await WhenBlockedAsync(1);
         Task<CacheEntry?> queued = owner.GetAsync("{t}2", Cancellation).AsTask();
@@ -92,7 +92,7 @@ public sealed class BlockingLoaderTests : IDisposable
         // While loaders are quick, one thread runs them one after another.
         _loader.Script = (key, _) => ValueTask.FromResult(key == "{t}blocks" ? Block() : ScriptedLoader.Text("nut"));
         await using var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
-        Group owner = OwnerOf(cluster, "{t}");
+        CacheGroup owner = OwnerOf(cluster, "{t}");
         for (int i = 0; i < 100; i++) await owner.GetAsync($"{{t}}{i}", Cancellation);
 
         Task<CacheEntry?>[] asked = [.. new[] { "{t}blocks", "{t}next", "{t}last" }
@@ -122,7 +122,7 @@ public sealed class BlockingLoaderTests : IDisposable
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = 1,
         });
-        Group owner = OwnerOf(cluster, "{t}");
+        CacheGroup owner = OwnerOf(cluster, "{t}");
         var blocking = Task.Run(() => GetAndBlockAsync(owner), Cancellation);
         await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("nut"));
@@ -145,14 +145,14 @@ public sealed class BlockingLoaderTests : IDisposable
         await blocking;
     }
 
-    private async Task GetAndBlockAsync(Group group)
+    private async Task GetAndBlockAsync(CacheGroup group)
     {
         await group.GetAsync("{t}1", Cancellation);
         Block();
     }
 
-    private static Group OwnerOf(TestCluster cluster, string key) =>
-        cluster[cluster["a"].OwnerOf(key).Name].Group("default");
+    private static CacheGroup OwnerOf(TestCluster cluster, string key) =>
+        cluster[cluster["a"].GetOwner(key).Name].GetGroup("default");
 
     private LoadResult Block()
     {

@@ -31,7 +31,7 @@ public sealed class BrokenResultTests
                 },
             ],
         };
-        Group group = cluster.Start("a", [TestCluster.MemberNamed("a")]).Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = cluster.Start("a", [TestCluster.MemberNamed("a")]).GetGroup(PinyonNodeOptions.DefaultGroup);
 
         IReadOnlyList<BatchGetResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
             .WaitAsync(ScriptedLoader.Patience, Cancellation);
@@ -54,7 +54,7 @@ public sealed class BrokenResultTests
             Loader = (_, _, _) => ValueTask.FromResult(
                 ScriptedLoader.Text("nut") with { Tags = new ChangingList(tags, onceRead: () => tags.Add("\uD800")) }),
         });
-        Group group = cluster["a"].Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup);
 
         CacheEntry? loaded = await group.GetAsync("pine", Cancellation).AsTask()
             .WaitAsync(ScriptedLoader.Patience, Cancellation);
@@ -73,7 +73,7 @@ public sealed class BrokenResultTests
         });
 
         CacheException error = await Should.ThrowAsync<CacheException>(
-            cluster["a"].Group(PinyonNodeOptions.DefaultGroup).GetAsync("pine", Cancellation).AsTask()
+            cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync("pine", Cancellation).AsTask()
                 .WaitAsync(ScriptedLoader.Patience, Cancellation));
 
         error.Failure.ShouldBe(CacheFailure.LoadFailed);
@@ -91,7 +91,7 @@ public sealed class BrokenResultTests
         });
 
         CacheException error = await Should.ThrowAsync<CacheException>(
-            cluster["a"].Group(PinyonNodeOptions.DefaultGroup).GetAsync("pine", Cancellation).AsTask()
+            cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync("pine", Cancellation).AsTask()
                 .WaitAsync(ScriptedLoader.Patience, Cancellation));
 
         (error.Failure, error.Message).ShouldBe((CacheFailure.LoadFailed, nameof(SilentException)));
@@ -118,7 +118,7 @@ public sealed class BrokenResultTests
                 },
             ],
         };
-        Group group = cluster.Start("a", [TestCluster.MemberNamed("a")]).Group(PinyonNodeOptions.DefaultGroup);
+        CacheGroup group = cluster.Start("a", [TestCluster.MemberNamed("a")]).GetGroup(PinyonNodeOptions.DefaultGroup);
 
         IReadOnlyList<BatchGetResult> found = await group.GetManyAsync(Keys, Cancellation).AsTask()
             .WaitAsync(ScriptedLoader.Patience, Cancellation);

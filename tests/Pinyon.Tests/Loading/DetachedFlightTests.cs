@@ -43,7 +43,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
         _loader.Release(ScriptedLoader.Text("old"));
 
         ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("old");
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Release(ScriptedLoader.Text("new"));
         ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("new");
     }
@@ -67,10 +67,10 @@ public sealed class DetachedFlightTests : IAsyncDisposable
         _loader.Release(ScriptedLoader.Text("old") with { Tags = ["tree"] });
 
         ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("old");
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Release(ScriptedLoader.Text("new"));
         ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("new");
-        ScriptedLoader.TextOf(await On('b').TryGetAsync("pine", Cancellation)).ShouldBe("new");
+        ScriptedLoader.TextOf(await On('b').GetIfPresentAsync("pine", Cancellation)).ShouldBe("new");
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
 
         ulong version = (await asked.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldNotBeNull().Version;
         version.ShouldBeLessThan(meanwhile.Version, "what was read at the origin may be that old");
-        (await On('c').TryGetAsync("pine", Cancellation)).ShouldNotBeNull().Version.ShouldBe(version);
+        (await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull().Version.ShouldBe(version);
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
 
         result.ShouldBe(new SetResult(false, 0));
         await before;
-        ScriptedLoader.TextOf(await On('c').TryGetAsync("pine", Cancellation)).ShouldBe("loaded");
+        ScriptedLoader.TextOf(await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldBe("loaded");
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -111,5 +111,5 @@ public sealed class DetachedFlightTests : IAsyncDisposable
         return asked;
     }
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

@@ -23,7 +23,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     public async Task HangingLoader_EndsForItsCallersByTheirDeadline_AndTheNextCallWorks(char node)
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
-        Group group = cluster[$"{node}"].Group("default");
+        CacheGroup group = cluster[$"{node}"].GetGroup("default");
         _loader.Hold();
         Task<CacheEntry?> asked = group.GetAsync("pine", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
@@ -46,7 +46,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             LoadTimeout = TimeSpan.FromSeconds(1),
             MaxConcurrentLoads = 1,
         });
-        Group owner = cluster[cluster["a"].OwnerOf("{t}").Name].Group("default");
+        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
         _loader.Hold();
         Task<CacheEntry?> hanging = owner.GetAsync("{t}1", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
@@ -59,7 +59,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
         _loader.Release(ScriptedLoader.Text("too late"));
         _loader.Release(ScriptedLoader.Text("nut"));
         ScriptedLoader.TextOf(await queued).ShouldBe("nut");
-        (await owner.TryGetAsync("{t}1", Cancellation)).ShouldBeNull();
+        (await owner.GetIfPresentAsync("{t}1", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -71,14 +71,14 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = 1,
         });
-        Group[] groups = [.. "abc".Select(node => cluster[$"{node}"].Group("default"))];
+        CacheGroup[] groups = [.. "abc".Select(node => cluster[$"{node}"].GetGroup("default"))];
         _loader.Hold();
         Task<CacheEntry?> first = groups[0].GetAsync("{t}first", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
         Task<CacheEntry?>[] waiting =
             [.. groups.Select((group, i) => group.GetAsync($"{{t}}{i}", Cancellation).AsTask())];
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
-        Group owner = cluster[cluster["a"].OwnerOf("{t}").Name].Group("default");
+        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
         Task<CacheEntry?> later = owner.GetAsync("{t}first", Cancellation).AsTask();   // so that its place stays taken
 
         cluster.Time.Advance(TimeSpan.FromSeconds(2.1));
@@ -101,15 +101,15 @@ public sealed class HangingLoaderTests : IAsyncDisposable
         _loader.Script = (key, _) => key == "{t}hangs"
             ? new ValueTask<LoadResult>(new TaskCompletionSource<LoadResult>().Task)
             : ValueTask.FromResult(ScriptedLoader.Text("nut"));
-        char asking = "abc".First(node => cluster["a"].OwnerOf("{t}").Name != $"{node}");
-        Task<IReadOnlyList<BatchGetResult>> asked = cluster[$"{asking}"].Group("default")
+        char asking = "abc".First(node => cluster["a"].GetOwner("{t}").Name != $"{node}");
+        Task<IReadOnlyList<BatchGetResult>> asked = cluster[$"{asking}"].GetGroup("default")
             .GetManyAsync(["{t}1", "{t}hangs", "{t}2"], Cancellation).AsTask();
         for (int i = 0; i < 3; i++)
         {
             await _loader.WhenCalledAsync(Cancellation);
         }
 
-        Group owner = cluster[cluster["a"].OwnerOf("{t}").Name].Group("default");
+        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
         while (owner.Statistics.LocalLoads < 2)
         {
             await Task.Yield();
@@ -133,7 +133,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             token.Register(() => throw new InvalidOperationException("from a callback"));
             return new ValueTask<LoadResult>(new TaskCompletionSource<LoadResult>().Task);
         };
-        Group owner = cluster[cluster["a"].OwnerOf("pine").Name].Group("default");
+        CacheGroup owner = cluster[cluster["a"].GetOwner("pine").Name].GetGroup("default");
         Task<CacheEntry?> asked = owner.GetAsync("pine", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
 
@@ -146,7 +146,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     public async Task Node_ThatEndsWhileALoaderHangs_EndsAtOnce()
     {
         var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
-        Group owner = cluster[cluster["a"].OwnerOf("pine").Name].Group("default");
+        CacheGroup owner = cluster[cluster["a"].GetOwner("pine").Name].GetGroup("default");
         _loader.Hold();
         Task<CacheEntry?> asked = owner.GetAsync("pine", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);

@@ -46,14 +46,14 @@ public sealed class KeptLoadTests : IAsyncDisposable
     {
         (await On('a').GetAsync("pine", Cancellation))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(100));
         _cluster.Time.Advance(TimeSpan.FromSeconds(100));
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
     public async Task Set_WithoutTimes_LivesAsLongAsTheGroupSays()
     {
         await On('a').SetAsync("pine", new CacheValue("nut"u8.ToArray()), Cancellation);
-        (await On('b').TryGetAsync("pine", Cancellation))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(100));
+        (await On('b').GetIfPresentAsync("pine", Cancellation))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(100));
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public sealed class KeptLoadTests : IAsyncDisposable
     [Fact]
     public async Task Load_ThatIsNotToBeKept_IsForThoseWhoWait()
     {
-        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with { Keep = false });
+        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with { IsCacheable = false });
 
         for (int i = 1; i <= 2; i++)
         {
@@ -105,7 +105,7 @@ public sealed class KeptLoadTests : IAsyncDisposable
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Found(new byte[20 << 20]));
 
         (await On('a').GetAsync("pine", Cancellation))!.Value.Value.Length.ShouldBe(20 << 20);
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -134,5 +134,5 @@ public sealed class KeptLoadTests : IAsyncDisposable
 
     private static CacheValue Nut => new("nut"u8.ToArray());
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

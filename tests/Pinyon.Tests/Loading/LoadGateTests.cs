@@ -9,27 +9,27 @@ public sealed class LoadGateTests
     [Fact]
     public void Gate_WithPlaces_LetsIn_AndOthersFollowInTheirOrder()
     {
-        var gate = new LoadGate(2);
+        var gate = new LoadLimiter(2);
         LinkedListNode<Action>[] places =
             [.. Enumerable.Range(0, 6).Select(i => new LinkedListNode<Action>(() => _inside.Add(i)))];
-        Array.ForEach(places, gate.Enter);
+        Array.ForEach(places, gate.Acquire);
         _inside.ShouldBe([0, 1]);
 
-        gate.Leave();
+        gate.Release();
         _inside.ShouldBe([0, 1, 2]);
 
-        gate.TryLeaveLine(places[3]).ShouldBeTrue();
-        gate.TryLeaveLine(places[0]).ShouldBeFalse();
-        gate.Leave();
+        gate.TryCancelWait(places[3]).ShouldBeTrue();
+        gate.TryCancelWait(places[0]).ShouldBeFalse();
+        gate.Release();
         _inside.ShouldBe([0, 1, 2, 4]);
 
-        gate.Leave();
-        gate.Leave();
+        gate.Release();
+        gate.Release();
         _inside.ShouldBe([0, 1, 2, 4, 5]);
 
-        gate.Leave();
+        gate.Release();
         _inside.Clear();
-        Array.ForEach(places, gate.Enter);
+        Array.ForEach(places, gate.Acquire);
         _inside.ShouldBe([0, 1]);
     }
 }

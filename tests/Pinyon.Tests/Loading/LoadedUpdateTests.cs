@@ -36,7 +36,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         (ScriptedLoader.TextOf(entry), entry.TimeToLive).ShouldBe(("42", TimeSpan.FromSeconds(40)));
         _loader.Calls.Count.ShouldBe(1);
         _cluster.Time.Advance(TimeSpan.FromSeconds(41));
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull("and it has no time of grace");
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull("and it has no time of grace");
     }
 
     [Theory]
@@ -53,7 +53,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         entry.TimeToLive.ShouldBe(TimeSpan.FromSeconds(seconds));
         _loader.Hold();
         _cluster.Time.Advance(TimeSpan.FromSeconds(51));
-        (await On('a').TryGetAsync("pine", Cancellation) is null).ShouldBe(seconds < 51);
+        (await On('a').GetIfPresentAsync("pine", Cancellation) is null).ShouldBe(seconds < 51);
         if (loads > 1)
         {
             await _loader.WhenCalledAsync(Cancellation);
@@ -99,7 +99,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         ScriptedLoader.TextOf(await On('c').GetAsync("pine", Cancellation)).ShouldBe("5");
     }
 
-    private Group On(char node) => _cluster[$"{node}"].Group(PinyonNodeOptions.DefaultGroup);
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup(PinyonNodeOptions.DefaultGroup);
 
     private async Task LoadAsync(LoadResult result)
     {

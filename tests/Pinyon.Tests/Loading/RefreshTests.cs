@@ -80,7 +80,7 @@ public sealed class RefreshTests : IAsyncDisposable
         await _loader.WhenCalledAsync(Cancellation);
         await ReleaseAsync(LoadResult.NotFound);
 
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
     }
 
     [Fact]
@@ -88,7 +88,7 @@ public sealed class RefreshTests : IAsyncDisposable
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
-        (await On('a').TryGetAsync("pine", Cancellation)).ShouldBeNull();
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Script = (_, _) => throw new InvalidOperationException("down");
 
         foreach (char node in "abc")
@@ -130,7 +130,7 @@ public sealed class RefreshTests : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group Owner => _cluster[_cluster["a"].OwnerOf("pine").Name].Group("default");
+    private CacheGroup Owner => _cluster[_cluster["a"].GetOwner("pine").Name].GetGroup("default");
 
     private async Task LoadAsync(string text)
     {
@@ -151,5 +151,5 @@ public sealed class RefreshTests : IAsyncDisposable
         }
     }
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 }

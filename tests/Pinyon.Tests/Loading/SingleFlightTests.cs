@@ -56,7 +56,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     {
         foreach (char node in "abc")
         {
-            (await On(node).TryGetAsync("pine", Cancellation)).ShouldBeNull();
+            (await On(node).GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         }
 
         _loader.Calls.ShouldBeEmpty();
@@ -72,11 +72,11 @@ public sealed class SingleFlightTests : IAsyncDisposable
         };
         cluster.Start("a", [new("a", "a.test:7946"), new("b", "b.test:7946", 4), new("x", "x.test:7946")]);
         cluster.Start("b", [new("a", "a.test:7946", 4), new("b", "b.test:7946"), new("y", "y.test:7946")]);
-        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].OwnerOf(key).Name == "a");
+        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].GetOwner(key).Name == "a");
         _loader.Hold();
 
         Task<CacheEntry?>[] asked =
-            [.. "ab".Select(node => cluster[$"{node}"].Group("default").GetAsync(key, Cancellation).AsTask())];
+            [.. "ab".Select(node => cluster[$"{node}"].GetGroup("default").GetAsync(key, Cancellation).AsTask())];
         await _loader.WhenCalledAsync(Cancellation);
         await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("nut"));
@@ -99,14 +99,14 @@ public sealed class SingleFlightTests : IAsyncDisposable
         cluster.Start("c", [new("b", "b.test:7946", 4), new("c", "c.test:7946")]);
         cluster.Start("d", [new("c", "c.test:7946", 4), new("d", "d.test:7946")]);
         CacheKey key = TestCluster.KeysOf(cluster["d"], "c").First(key =>
-            cluster["c"].OwnerOf(key).Name == "b" && cluster["b"].OwnerOf(key).Name == "x");
+            cluster["c"].GetOwner(key).Name == "b" && cluster["b"].GetOwner(key).Name == "x");
 
-        IReadOnlyList<BatchGetResult> found = await cluster["d"].Group("default").GetManyAsync([key], Cancellation);
+        IReadOnlyList<BatchGetResult> found = await cluster["d"].GetGroup("default").GetManyAsync([key], Cancellation);
         ScriptedLoader.TextOf(found[0].Entry).ShouldBe("loaded");
 
-        ScriptedLoader.TextOf(await cluster["d"].Group("default").GetAsync(key, Cancellation)).ShouldBe("loaded");
+        ScriptedLoader.TextOf(await cluster["d"].GetGroup("default").GetAsync(key, Cancellation)).ShouldBe("loaded");
         _loader.Calls.Count.ShouldBe(1);
-        cluster["b"].Group("default").Statistics.LocalLoads.ShouldBe(1);
+        cluster["b"].GetGroup("default").Statistics.LocalLoads.ShouldBe(1);
     }
 
     [Theory]
@@ -163,7 +163,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
 
         _loader.Calls.Count.ShouldBe(1);
         "abc".Sum(node => On(node).Statistics.LocalLoadErrors).ShouldBe(1);
-        _cluster.Transport.Calls(TestCluster.MemberNamed(OwnerOf("pine")), PeerOperation.Load).ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(OwnerOf("pine")), PeerOperation.Load).ShouldBe(1);
     }
 
     [Fact]
@@ -255,16 +255,16 @@ public sealed class SingleFlightTests : IAsyncDisposable
 
         (SynchronizationContext? context, TaskScheduler scheduler) = await seen.Task;
         context.ShouldBeNull();
-        scheduler.ShouldBeOfType<LoadThreads>();
+        scheduler.ShouldBeOfType<LoaderTaskScheduler>();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private Group On(char node) => _cluster[$"{node}"].Group("default");
+    private CacheGroup On(char node) => _cluster[$"{node}"].GetGroup("default");
 
-    private string OwnerOf(CacheKey key) => _cluster["a"].OwnerOf(key).Name;
+    private string OwnerOf(CacheKey key) => _cluster["a"].GetOwner(key).Name;
 
-    private Group Owner(CacheKey key) => _cluster[OwnerOf(key)].Group("default");
+    private CacheGroup Owner(CacheKey key) => _cluster[OwnerOf(key)].GetGroup("default");
 
     private sealed class OwnContext : SynchronizationContext;
 }

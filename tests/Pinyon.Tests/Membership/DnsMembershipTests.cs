@@ -35,12 +35,12 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     private string Members => string.Join(' ', _source.Current.Members.Select(member =>
         member.State is MemberState.Suspect ? $"{member}?" : $"{member}"));
 
-    ValueTask<Member?> IMemberProbe.AskAsync(HostPort address, CancellationToken cancellationToken)
+    ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken)
     {
         _asked++;
         if (_isBroken) throw new InvalidOperationException("A probe of the application's own.");
         return new(_living.TryGetValue(address.Host, out string? name)
-            ? new Member(name, $"{address}") { Instance = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked }
+            ? new Member(name, $"{address}") { RunId = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked }
             : null);
     }
 
@@ -192,9 +192,9 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
             TimeProvider = _time,
         });
         _answer = ["10.0.0.1", "10.0.0.2"];
-        var take = new SlotTake(SlotSet.All, "b", Instance: 1, IsStarting: true);
+        var take = new ImportRequest(SlotSet.All, "b", RunId: 1, IsStarting: true);
 
-        await node.Handler.AnswerAsync(take.ToRequest(ring: 1, clock: 0), TestContext.Current.CancellationToken);
+        await node.Handler.HandleAsync(take.ToRequest(ringChecksum: 1, clock: 0), TestContext.Current.CancellationToken);
         Members.ShouldBe("a=10.0.0.1:7946", "it has just looked");
         _time.Advance(TimeSpan.FromMilliseconds(250));
 
@@ -208,9 +208,9 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         (_answer, _living[Older]) = (["10.0.0.1", Older], "a");
         await using DnsMembership source = Start(ResolveAsync);
 
-        var fault = await Should.ThrowAsync<NameTakenException>(() => source.JoinAsync());
+        var fault = await Should.ThrowAsync<NameConflictException>(() => source.JoinAsync());
 
-        fault.Other.Address.Host.ShouldBe(Older);
+        fault.ConflictingMember.Address.Host.ShouldBe(Older);
     }
 
     [Theory]
@@ -222,7 +222,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
         Answer("10.0.0.1", address);
 
-        _source.NameTaken.IsCancellationRequested.ShouldBe(stops);
+        _source.NameConflict.IsCancellationRequested.ShouldBe(stops);
     }
 
     [Fact]
@@ -233,21 +233,21 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
     public ValueTask DisposeAsync() => _source.DisposeAsync();
 
-    protected override Task<IMembership> StartAsync(params Member[] members)
+    protected override Task<IMembershipProvider> StartAsync(params Member[] members)
     {
         Live(members);
-        return Task.FromResult<IMembership>(_source);
+        return Task.FromResult<IMembershipProvider>(_source);
     }
 
-    protected override Task<bool> TryChangeAsync(IMembership source, params Member[] members)
+    protected override Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members)
     {
         Live(members);
         return Task.FromResult(true);
     }
 
-    protected override IMembership StartUnanswered() => Start(() => new TaskCompletionSource<IPAddress[]>().Task);
+    protected override IMembershipProvider StartUnanswered() => Start(() => new TaskCompletionSource<IPAddress[]>().Task);
 
-    protected override Task<bool> TryFailAsync(IMembership source)
+    protected override Task<bool> TryFailAsync(IMembershipProvider source)
     {
         Answer(null);
         Answer("10.0.0.1");

@@ -6,14 +6,14 @@ namespace Pinyon.Tests.Membership;
 /// <summary>What the kit over DNS and etcd does not show of what they have in common.</summary>
 public sealed class ListedMembersTests : IMemberProbe
 {
-    ValueTask<Member?> IMemberProbe.AskAsync(HostPort address, CancellationToken cancellationToken) => default;
+    ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) => default;
 
     [Fact]
     public void Others_ThatGoAfterThisNodeHasLeft_LeaveTheLastSnapshot()
     {
         Member self = new("a", "a.test:7946");
         Member other = new("b", "b.test:7946");
-        using var source = new ListedMembers(self, this, TimeSpan.FromSeconds(5), new ManualTimeProvider());
+        using var source = new DiscoveredMemberList(self, this, TimeSpan.FromSeconds(5), new ManualTimeProvider());
         source.Replace([self, other]);
         source.Leave();
 

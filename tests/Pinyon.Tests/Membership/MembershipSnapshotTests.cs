@@ -30,7 +30,7 @@ public sealed class MembershipSnapshotTests
     {
         var snapshot = new MembershipSnapshot(Members);
 
-        snapshot.Owners.ShouldBeSameAs(snapshot);
+        snapshot.SlotOwners.ShouldBeSameAs(snapshot);
     }
 
     [Fact]
@@ -40,12 +40,12 @@ public sealed class MembershipSnapshotTests
 
         var snapshot = new MembershipSnapshot(Members.Zip(states, (member, state) => member with { State = state }));
 
-        snapshot.Owners!.Members.Select(member => member.Name).ShouldBe(["b", "d"]);
+        snapshot.SlotOwners!.Members.Select(member => member.Name).ShouldBe(["b", "d"]);
     }
 
     [Theory]
     [InlineData(MemberState.Dead)]
     [InlineData(MemberState.Left)]
     public void Owners_WhereNobodyOwns_AreNone(MemberState state) =>
-        new MembershipSnapshot(Members.Select(member => member with { State = state })).Owners.ShouldBeNull();
+        new MembershipSnapshot(Members.Select(member => member with { State = state })).SlotOwners.ShouldBeNull();
 }

@@ -14,19 +14,19 @@ public abstract class MembershipTests
     protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>A source of the node <see cref="A"/>, which has found these members.</summary>
-    protected abstract Task<IMembership> StartAsync(params Member[] members);
+    protected abstract Task<IMembershipProvider> StartAsync(params Member[] members);
 
     /// <summary>Has other members join and leave, until there are these.</summary>
     /// <returns>False: this source never changes.</returns>
-    protected abstract Task<bool> TryChangeAsync(IMembership source, params Member[] members);
+    protected abstract Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members);
 
     /// <summary>A source of the node <see cref="A"/> that has no answer yet.</summary>
     /// <returns>Null: this source asks no one.</returns>
-    protected virtual IMembership? StartUnanswered() => null;
+    protected virtual IMembershipProvider? StartUnanswered() => null;
 
     /// <summary>Has what the source asks fail for a moment, or leave out members that live.</summary>
     /// <returns>False: it asks no one.</returns>
-    protected virtual Task<bool> TryFailAsync(IMembership source) => Task.FromResult(false);
+    protected virtual Task<bool> TryFailAsync(IMembershipProvider source) => Task.FromResult(false);
 
     /// <summary>Lets time pass, if the source has a clock of the test.</summary>
     protected virtual void Pass(TimeSpan time)
@@ -38,7 +38,7 @@ public abstract class MembershipTests
     {
         if (StartUnanswered() is not { } source) return;
         NamesOf(source.Current).ShouldBe("a");
-        if (source is not IJoinedMembership joined) return;
+        if (source is not IJoinableMembershipProvider joined) return;
         Task join = joined.JoinAsync(Cancellation);
         join.IsCompleted.ShouldBeFalse();
 
@@ -51,7 +51,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Watch_FromTheBeginning_YieldsTheCurrentSnapshotFirst()
     {
-        IMembership source = await StartAsync(B, A);
+        IMembershipProvider source = await StartAsync(B, A);
         await using IAsyncEnumerator<MembershipSnapshot> watch = Watch(source);
 
         (await watch.MoveNextAsync()).ShouldBeTrue();
@@ -63,7 +63,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Watch_WhileMembersJoinAndLeave_YieldsEachStepInOrder()
     {
-        IMembership source = await StartAsync(A);
+        IMembershipProvider source = await StartAsync(A);
         await using IAsyncEnumerator<MembershipSnapshot> watch = Watch(source);
         await watch.MoveNextAsync();
         MembershipSnapshot first = watch.Current;
@@ -90,7 +90,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Watch_ByTwoAtOnce_TellsBoth()
     {
-        IMembership source = await StartAsync(A, B);
+        IMembershipProvider source = await StartAsync(A, B);
         await using IAsyncEnumerator<MembershipSnapshot> one = Watch(source);
         await using IAsyncEnumerator<MembershipSnapshot> other = Watch(source);
         await one.MoveNextAsync();
@@ -107,7 +107,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Answer_ThatFailsOrMissesMembers_RemovesNobody()
     {
-        IMembership source = await StartAsync(A, B);
+        IMembershipProvider source = await StartAsync(A, B);
         if (!await TryFailAsync(source)) return;
 
         NamesOf(source.Current).ShouldBe("a b");
@@ -118,7 +118,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Leave_OfThisNode_LeavesTheOthersAsOwners()
     {
-        if (await StartAsync(A, B) is not IJoinedMembership source) return;
+        if (await StartAsync(A, B) is not IJoinableMembershipProvider source) return;
 
         Task leave = source.LeaveAsync();
         Pass(LongestJoin);
@@ -130,7 +130,7 @@ public abstract class MembershipTests
     [Fact]
     public async Task Watch_Cancelled_EndsAtOnce()
     {
-        IMembership source = await StartAsync(A, B);
+        IMembershipProvider source = await StartAsync(A, B);
         using var end = new CancellationTokenSource();
         await using IAsyncEnumerator<MembershipSnapshot> watch =
             source.WatchAsync(end.Token).GetAsyncEnumerator(end.Token);
@@ -154,7 +154,7 @@ public abstract class MembershipTests
         string.Join(' ', snapshot.Members.Where(member => member.OwnsSlots).Select(member => member.Name));
 
     /// <summary>Waits until the members are these.</summary>
-    protected static async Task SeesAsync(IMembership source, params Member[] members)
+    protected static async Task SeesAsync(IMembershipProvider source, params Member[] members)
     {
         string names = string.Join(' ', members.Select(member => member.Name).Order(StringComparer.Ordinal));
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
@@ -162,6 +162,6 @@ public abstract class MembershipTests
         await source.WatchAsync(limit.Token).FirstAsync(snapshot => NamesOf(snapshot) == names, limit.Token);
     }
 
-    private static IAsyncEnumerator<MembershipSnapshot> Watch(IMembership source) =>
+    private static IAsyncEnumerator<MembershipSnapshot> Watch(IMembershipProvider source) =>
         source.WatchAsync(Cancellation).GetAsyncEnumerator(Cancellation);
 }

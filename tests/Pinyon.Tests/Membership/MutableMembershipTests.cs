@@ -3,10 +3,10 @@ namespace Pinyon.Tests.Membership;
 /// <summary>The conformance kit over a list that the application changes.</summary>
 public sealed class MutableMembershipTests : MembershipTests
 {
-    protected override Task<IMembership> StartAsync(params Member[] members) =>
-        Task.FromResult<IMembership>(new MutableMembership(members));
+    protected override Task<IMembershipProvider> StartAsync(params Member[] members) =>
+        Task.FromResult<IMembershipProvider>(new MutableMembership(members));
 
-    protected override Task<bool> TryChangeAsync(IMembership source, params Member[] members)
+    protected override Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members)
     {
         ((MutableMembership)source).Set(members);
         return Task.FromResult(true);

@@ -21,11 +21,11 @@ public sealed class NodeLogTests
         PinyonNode node = cluster.Start("a", members);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
 
-        await node.Group("default").GetAsync(key, Token);
-        await node.Group("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
         cluster.Start("b", members);
-        (await node.View.Find("b")!.AnswersNowAsync()).ShouldBeTrue();
-        await node.Group("default").GetAsync(key, Token);
+        (await node.View.FindLink("b")!.AnswersNowAsync()).ShouldBeTrue();
+        await node.GetGroup("default").GetAsync(key, Token);
 
         log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
         log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 ")
@@ -49,7 +49,7 @@ public sealed class NodeLogTests
         });
 
         membership.Set([both[0], both[1] with { State = MemberState.Suspect }]);
-        await node.Views.CatchUpAsync();
+        await node.Views.RefreshAsync();
         membership.Set([both[0], TestCluster.MemberNamed("c")]);
         string came = await log.WaitForAsync("1 MembersJoined", Token);
         string left = await log.WaitForAsync("8 MembersLeft", Token);
@@ -65,7 +65,7 @@ public sealed class NodeLogTests
     public async Task Members_ThatRestartOrOwnNothing_AreNotGone(int weight)
     {
         var log = new RecordedLog();
-        Member other = TestCluster.MemberNamed("b") with { Instance = 1 };
+        Member other = TestCluster.MemberNamed("b") with { RunId = 1 };
         var membership = new MutableMembership([TestCluster.MemberNamed("a"), other, TestCluster.MemberNamed("c")]);
         await using var node = new PinyonNode(new PinyonNodeOptions
         {
@@ -76,7 +76,7 @@ public sealed class NodeLogTests
             LoggerFactory = log,
         });
 
-        membership.Set([new Member("a", "a.test:7946", weight), other with { Instance = 2 }]);
+        membership.Set([new Member("a", "a.test:7946", weight), other with { RunId = 2 }]);
 
         (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Members joined: b. ");
         (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Members left or failed: c. ");
@@ -89,7 +89,7 @@ public sealed class NodeLogTests
         List<GroupOptions> groups = [new() { Name = "users" }];
         await using var cluster = new TestCluster { LoggerFactory = log, Groups = groups };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
-        Group users = cluster.Start("a", members).Group("users");
+        CacheGroup users = cluster.Start("a", members).GetGroup("users");
         groups[0] = new GroupOptions { Name = "default" };
         cluster.Start("b", members);
         CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First();
@@ -110,7 +110,7 @@ public sealed class NodeLogTests
         await using var cluster = new TestCluster { LoggerFactory = log };
         PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")]);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
-        await node.Group("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
 
         for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
 
@@ -130,7 +130,7 @@ public sealed class NodeLogTests
 
         for (int second = 0; second < 62; second++)
         {
-            await Should.ThrowAsync<CacheException>(async () => await node.Group("default").GetAsync(key, Token));
+            await Should.ThrowAsync<CacheException>(async () => await node.GetGroup("default").GetAsync(key, Token));
             PassASecond(cluster);
         }
 
@@ -148,21 +148,21 @@ public sealed class NodeLogTests
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), TestCluster.MemberNamed("c")];
         PinyonNode node = cluster.Start(name, name == "a" ? members[..2] : members);
         cluster.Start(other, other == "a" ? members[..2] : members);
-        Group asking = cluster["a"].Group("default");
-        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].OwnerOf(key).Name == "b");
+        CacheGroup asking = cluster["a"].GetGroup("default");
+        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].GetOwner(key).Name == "b");
 
         for (int second = 0; second < 9; second++) await AskAsync();
-        node.DisagreesOnMembers.ShouldBeFalse();
+        node.HasRingMismatch.ShouldBeFalse();
         log.Events.ShouldNotContain("10 RingMismatch");
         for (int second = 0; second < 5; second++) await AskAsync();
-        node.DisagreesOnMembers.ShouldBeTrue();
+        node.HasRingMismatch.ShouldBeTrue();
         log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
         for (int second = 0; second < 12; second++) PassASecond(cluster);
-        node.DisagreesOnMembers.ShouldBeFalse();
+        node.HasRingMismatch.ShouldBeFalse();
 
         async Task AskAsync()
         {
-            await asking.TryGetAsync(key, Token);
+            await asking.GetIfPresentAsync(key, Token);
             PassASecond(cluster);
         }
     }
@@ -170,21 +170,21 @@ public sealed class NodeLogTests
     [Fact]
     public void OtherRings_SeenAtEachOfManyChanges_AreNoLastingDisagreement()
     {
-        var disagreement = new Pinyon.Observation.Disagreement();
+        var disagreement = new Pinyon.Observation.RingMismatchDetector();
 
-        for (uint change = 1; change < 10; change++) disagreement.Note(change, isSeen: true, now: change * 4_000);
+        for (uint change = 1; change < 10; change++) disagreement.Record(change, sawMismatch: true, now: change * 4_000);
 
-        disagreement.IsLasting.ShouldBeFalse();
+        disagreement.IsPersistent.ShouldBeFalse();
     }
 
     [Fact]
     public void OtherRings_SeenBrieflyEveryFewSeconds_AreNoLastingDisagreement()
     {
-        var disagreement = new Pinyon.Observation.Disagreement();
+        var disagreement = new Pinyon.Observation.RingMismatchDetector();
 
-        for (int second = 1; second <= 20; second++) disagreement.Note(1, isSeen: second % 6 == 0, second * 1_000);
+        for (int second = 1; second <= 20; second++) disagreement.Record(1, sawMismatch: second % 6 == 0, second * 1_000);
 
-        disagreement.IsLasting.ShouldBeFalse();
+        disagreement.IsPersistent.ShouldBeFalse();
     }
 
     private static void PassASecond(TestCluster cluster)

@@ -14,7 +14,7 @@ public sealed class NodeReadingsTests : IDisposable
     private readonly NodeInstruments _instruments;
 
     public NodeReadingsTests() =>
-        _instruments = new NodeInstruments(_meter, "a", new NodeReadings(_node, _time));
+        _instruments = new NodeInstruments(_meter, "a", new StatisticsSnapshotCache(_node, _time));
 
     public void Dispose()
     {
@@ -107,7 +107,7 @@ public sealed class NodeReadingsTests : IDisposable
         return listener;
     }
 
-    private sealed class CountedNode : IObservedNode
+    private sealed class CountedNode : INodeStatisticsSource
     {
         public int StatisticsRead { get; private set; }
 

@@ -17,12 +17,12 @@ public sealed class ObservationTests
     public async Task Requests_WithAListener_AreMeasuredByOperationAndResult()
     {
         await using var cluster = TestCluster.Of("measured");
-        Group group = cluster["measured"].Group("default");
+        CacheGroup group = cluster["measured"].GetGroup("default");
         using var measured = new RecordedMeasurements("measured");
 
         await group.GetAsync("k", Token);
         await group.SetAsync("k", Value, Token);
-        await group.TryGetAsync("k", Token);
+        await group.GetIfPresentAsync("k", Token);
         await group.TrySetAsync("k", Value, WriteCondition.IfAbsent, Token);
         await group.GetManyAsync(["k", "l"], Token);
         await group.SetManyAsync([new("k", Value)], Token);
@@ -47,12 +47,12 @@ public sealed class ObservationTests
     {
         await using var cluster = TestCluster.Of("failing", "lost");
         PinyonNode node = cluster["failing"];
-        cluster.Transport.Set(TestCluster.MemberNamed("lost"), InProcessLink.Refused);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("lost"), InProcessLinkState.Refused);
         using var measured = new RecordedMeasurements("failing");
         CacheKey key = TestCluster.KeysOf(node, "lost").First();
 
         await Should.ThrowAsync<CacheException>(
-            async () => await node.Group("default").IncrementAsync(key, 1, cancellationToken: Token));
+            async () => await node.GetGroup("default").IncrementAsync(key, 1, cancellationToken: Token));
 
         measured.TagsOf("pinyon.request.duration").ShouldBe(
             ["group=default operation=update result=owner_unreachable"]);
@@ -69,7 +69,7 @@ public sealed class ObservationTests
     public async Task Counters_WithAListener_AreThoseOfTheStatistics()
     {
         await using var cluster = TestCluster.Of("counting");
-        Group group = cluster["counting"].Group("default");
+        CacheGroup group = cluster["counting"].GetGroup("default");
         await group.SetAsync("k", Value, Token);
         await group.GetAsync("k", Token);
         await group.GetAsync("none", Token);
@@ -100,7 +100,7 @@ public sealed class ObservationTests
         using var listener = Listener(ended.Enqueue);
         using var caller = new Activity("caller").Start();
 
-        await node.Group("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
 
         Activity.Current.ShouldBe(caller);
         Activity[] trace = [.. ended.Where(activity => activity.TraceId == caller.TraceId)];
@@ -128,7 +128,7 @@ public sealed class ObservationTests
         using var listener = Listener(ended.Enqueue);
         using var caller = new Activity("caller").Start();
 
-        await node.Group("users").GetAsync(key, Token);
+        await node.GetGroup("users").GetAsync(key, Token);
 
         Activity[] trace = [.. ended.Where(activity => activity.TraceId == caller.TraceId)];
         Activity request = trace.Single(activity => activity.DisplayName == "get users"
@@ -147,12 +147,12 @@ public sealed class ObservationTests
         List<string?> traces = [];
         cluster.Transport.BeforeDelivery = (_, request) =>
         {
-            traces.Add(request.Header.Trace);
+            traces.Add(request.Header.TraceParent);
             return default;
         };
         using var caller = new Activity("caller").Start();
 
-        await node.Group("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
 
         traces.ShouldNotBeEmpty();
         traces.ShouldAllBe(trace => trace == null);
@@ -166,9 +166,9 @@ public sealed class ObservationTests
         await using var cluster = TestCluster.Of("judging");
         var ended = new ConcurrentQueue<Activity>();
         using var listener = Listener(ended.Enqueue);
-        var header = new PeerHeader(cluster["judging"].Ring, 0, Final: false, NotAfter: 0) { Trace = trace };
+        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { TraceParent = trace };
 
-        PeerReply reply = await cluster["judging"].Handler.AnswerAsync(
+        PeerReply reply = await cluster["judging"].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem("k")]), Token);
 
         reply.Results.ShouldHaveSingleItem().Status.ShouldBe(PeerStatus.NotFound);
@@ -181,11 +181,11 @@ public sealed class ObservationTests
     {
         await using var cluster = TestCluster.Of("strange");
         using var measured = new RecordedMeasurements("strange");
-        var header = new PeerHeader(cluster["strange"].Ring, 0, Final: false, NotAfter: 0);
+        var header = new PeerHeader(cluster["strange"].RingChecksum, 0, IsFinal: false, NotAfter: 0);
 
         foreach (string group in (string[])["default", "x1", "x2"])
         {
-            await cluster["strange"].Handler.AnswerAsync(
+            await cluster["strange"].Handler.HandleAsync(
                 new PeerRequest(PeerOperation.Get, group, header, [new PeerItem("k")]), Token);
         }
 

@@ -8,22 +8,22 @@ public sealed class PeerOperationsTests
 
     [Fact]
     public void Operations_AllHaveARow() => All.ShouldAllBe(operation => operation.IsRead() || operation.IsWrite()
-        || operation.IsForOwner() || operation.IsForAll() || operation.IsUrgent() || operation.HasLongReplies());
+        || operation.IsForOwner() || operation.IsBroadcast() || operation.IsUrgent() || operation.HasLargeReplies());
 
     [Fact]
     public void Operations_DoNotContradictThemselves()
     {
         All.ShouldAllBe(operation => !(operation.IsRead() && operation.IsWrite()));
-        All.ShouldAllBe(operation => !(operation.IsForOwner() && operation.IsForAll()));
+        All.ShouldAllBe(operation => !(operation.IsForOwner() && operation.IsBroadcast()));
     }
 
     [Fact]
     public void Operations_AllCanBeAnsweredByAMemberWithoutTheGroup() => All.ShouldAllBe(operation =>
-        operation.IsAnswer(default, PeerStatus.NoSuchGroup));
+        operation.IsValidResult(default, PeerStatus.NoSuchGroup));
 
     [Fact]
     public void Moved_IsAnAnswerToWhatDependsOnTheView() => All.ShouldAllBe(operation =>
-        operation.IsAnswer(default, PeerStatus.Moved)
+        operation.IsValidResult(default, PeerStatus.Moved)
             == (operation.IsForOwner() || operation == PeerOperation.Replicate));
 
     [Fact]
@@ -33,14 +33,14 @@ public sealed class PeerOperationsTests
         {
             foreach (PeerStatus status in Enum.GetValues<PeerStatus>().Where(status => operation.IsApplied(status)))
             {
-                operation.IsAnswer(default, status).ShouldBeTrue($"{operation}: {status}");
+                operation.IsValidResult(default, status).ShouldBeTrue($"{operation}: {status}");
             }
         }
     }
 
     [Theory]
-    [InlineData(PeerOperation.Revoke)]
-    [InlineData(PeerOperation.Renew)]
+    [InlineData(PeerOperation.Invalidate)]
+    [InlineData(PeerOperation.RenewReadLease)]
     [InlineData(PeerOperation.Replicate)]
     internal void Operation_ThatOwnersSendToOthers_IsNotForOwners(PeerOperation operation) =>
         operation.IsForOwner().ShouldBeFalse();

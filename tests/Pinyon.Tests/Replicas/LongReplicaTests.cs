@@ -41,7 +41,7 @@ public sealed class LongReplicaTests : IAsyncDisposable
             [.. keys.Select((key, i) => KeyValuePair.Create(key, new CacheValue(i == 2 ? Value(7) : [1])))],
             Cancellation);
 
-        _cluster.On(_cluster.Owner).Statistics.Replicas.Kept.ShouldBe(5);
+        _cluster.On(_cluster.Owner).Statistics.Replicas.Replicated.ShouldBe(5);
     }
 
     [Fact]
@@ -55,18 +55,18 @@ public sealed class LongReplicaTests : IAsyncDisposable
         cluster.Transport.Latency = static () => TimeSpan.FromMilliseconds(1);
         TimeSpan began = cluster.Time.Elapsed;
 
-        VirtualRun.Run(cluster.Time, TimeSpan.FromMinutes(1), () => Task.WhenAll(members.Select(owner =>
+        VirtualTimeContext.Run(cluster.Time, TimeSpan.FromMinutes(1), () => Task.WhenAll(members.Select(owner =>
         {
             CacheKey key = TestCluster.KeysOf(cluster["a"], owner.Name).First();
             var value = new CacheValue(new byte[Longer]);
-            return cluster[owner.Name].Group("default").SetAsync(key, value, Cancellation).AsTask();
+            return cluster[owner.Name].GetGroup("default").SetAsync(key, value, Cancellation).AsTask();
         })));
 
         (cluster.Time.Elapsed - began).ShouldBeLessThan(TimeSpan.FromSeconds(1), "a write waits a second at most");
         foreach (Member member in members)
         {
-            ReplicaStatistics replicas = cluster[member.Name].Group("default").Statistics.Replicas;
-            (replicas.Kept, replicas.Skipped).ShouldBe((1, 0));
+            ReplicaStatistics replicas = cluster[member.Name].GetGroup("default").Statistics.Replicas;
+            (replicas.Replicated, replicas.Skipped).ShouldBe((1, 0));
         }
     }
 
@@ -100,12 +100,12 @@ public sealed class LongReplicaTests : IAsyncDisposable
 
     private Task<PeerReply> ReceiveAsync(CacheKey key, ValueStream value)
     {
-        var header = new PeerHeader(_cluster["a"].Ring, Clock: 0, Final: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
         var request = new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem(key) { Stream = value }])
         {
-            Patience = TimeSpan.FromSeconds(3),
+            BudgetTimeout = TimeSpan.FromSeconds(3),
         };
-        return _cluster[_cluster.Owner].Handler.AnswerAsync(request, Cancellation).AsTask();
+        return _cluster[_cluster.Owner].Handler.HandleAsync(request, Cancellation).AsTask();
     }
 
     private static byte[] Value(byte seed)

@@ -36,7 +36,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public void Requests_WithADeadOwner_AreAnsweredByItsStandInAtOnce() => _cluster.Run(async () =>
     {
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         long began = _cluster.Time.GetTimestamp();
 
         await _cluster.SetAsync(_cluster.Other, "nut");
@@ -51,7 +51,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     public void Requests_WithAFrozenOwner_WaitForItOnceAlone() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
-        _cluster.Set(_cluster.Owner, InProcessLink.Held);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
 
         (await TimeOfAsync(() => _cluster.GetAsync(_cluster.Other))).ShouldBeInRange(TimeSpan.FromSeconds(1), Noticed);
         (await TimeOfAsync(() => _cluster.GetAsync(_cluster.Other))).ShouldBe(TimeSpan.Zero);
@@ -87,8 +87,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
 
-        ((IPeerObserver)LinkToOwner).Failed(new PeerException(PeerFailure.Unreachable, "the connection was reset"));
-        (await LinkToOwner.AnswersAsync()).ShouldBeTrue();
+        ((IPeerObserver)LinkToOwner).OnFailure(new PeerException(PeerFailure.Unreachable, "the connection was reset"));
+        (await LinkToOwner.ProbeAsync()).ShouldBeTrue();
 
         LinkToOwner.State.ShouldBe(LinkState.Open);
     });
@@ -99,11 +99,11 @@ public sealed class LostOwnerTests : IAsyncDisposable
         CacheKey removed = TestCluster.KeysOf(_cluster["a"], _cluster.Owner).First(Stands);
         await _cluster.SetAsync(_cluster.Other, "old");
         await _cluster.On(_cluster.Other).SetAsync(removed, new CacheValue("old"u8.ToArray()), Cancellation);
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         await _cluster.SetAsync(_cluster.Other, "new");
         await _cluster.On(_cluster.Other).RemoveAsync(removed, Cancellation);
 
-        _cluster.Set(_cluster.Owner, InProcessLink.Up);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
         await Task.Delay(Returned, _cluster.Time);
 
         LinkToOwner.State.ShouldBe(LinkState.Open);
@@ -120,24 +120,24 @@ public sealed class LostOwnerTests : IAsyncDisposable
     public void Write_ThatAFrozenOwnerFindsOnWaking_UndoesNothing() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "first");
-        _cluster.Set(_cluster.Owner, InProcessLink.Held);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
         await _cluster.SetAsync(_cluster.Other, "second");
         await _cluster.SetAsync(_cluster.Other, "third");
 
-        _cluster.Set(_cluster.Owner, InProcessLink.Up);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
         await Task.Delay(Returned, _cluster.Time);
 
         (await _cluster.GetAsync(_cluster.Other)).ShouldBe("third");
-        _cluster[_cluster.Owner].Statistics.Late.ShouldBe(1);
+        _cluster[_cluster.Owner].Statistics.WritesPastDeadline.ShouldBe(1);
     });
 
     [Fact]
     public async Task StandIn_ThatReachesTheOwner_WritesNothing()
     {
-        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.Refused);
+        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.RejectedByFallback);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
 
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
 
         (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.Stored);
     }
@@ -147,7 +147,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));   // b stands in for a, and reaches it
-            cluster.Transport.Set(TestCluster.MemberNamed("c"), TestCluster.MemberNamed("a"), InProcessLink.Refused);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("c"), TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
 
             CacheFailure? failure = null;
             try
@@ -167,10 +167,10 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public async Task Member_AskedInAPlaceThatItDoesNotHave_SaysMoved()
     {
-        var header = new PeerHeader(_cluster["a"].Ring, 0, Final: false, NotAfter: 0) { StandIn = 1 };
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { FallbackRank = 1 };
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(_cluster.Key)]);
 
-        PeerReply reply = await _cluster[_cluster.Other].Handler.AnswerAsync(request, Cancellation);
+        PeerReply reply = await _cluster[_cluster.Other].Handler.HandleAsync(request, Cancellation);
 
         reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
     }
@@ -178,8 +178,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public async Task WriteThatDependsOnTheEntry_WithoutItsOwner_IsRefusedAndChangesNothing()
     {
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
-        Group group = _cluster.On(_cluster.Other);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+        CacheGroup group = _cluster.On(_cluster.Other);
 
         foreach (Func<Task> write in (Func<Task>[])[
             () => group.IncrementAsync(_cluster.Key, 1, cancellationToken: Cancellation).AsTask(),
@@ -195,26 +195,26 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public void Loads_WhileTheOwnerIsLost_AreTwoAtMostAndNothingOfThemIsFoundAtTheNextLoss() => _loading.Run(async () =>
     {
-        _loading.Set(_loading.Owner, InProcessLink.Held);
+        _loading.Set(_loading.Owner, InProcessLinkState.Held);
         await Task.WhenAll(Enumerable.Range(0, 20)
             .Select(i => _loading.GetAsync(i % 2 == 0 ? _loading.Replica : _loading.Other)));
         _loader.Calls.Count.ShouldBe(1);
         await Task.Delay(Returned, _loading.Time);
 
-        _loading.Set(_loading.Owner, InProcessLink.Up);
+        _loading.Set(_loading.Owner, InProcessLinkState.Up);
         await Task.Delay(Returned + Returned, _loading.Time);
         int calls = _loader.Calls.Count;
         calls.ShouldBeLessThanOrEqualTo(2);
 
-        _loading.Set(_loading.Owner, InProcessLink.Refused);
+        _loading.Set(_loading.Owner, InProcessLinkState.Refused);
         await _loading.GetAsync(_loading.Other);
         _loader.Calls.Count.ShouldBe(calls + 1);
     });
 
-    private MemberLink LinkToOwner => _cluster[_cluster.Other].View.LinkToOwner(_cluster.Key.Slot)!;
+    private MemberLink LinkToOwner => _cluster[_cluster.Other].View.GetOwnerLink(_cluster.Key.Slot)!;
 
     private bool Stands(CacheKey key) =>
-        _cluster[_cluster.Replica].View.StandsIn(key.Slot, 1);
+        _cluster[_cluster.Replica].View.IsFallbackNode(key.Slot, 1);
 
     private async Task<TimeSpan> TimeOfAsync(Func<Task> request)
     {
@@ -225,8 +225,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
     private async Task<PeerStatus> WriteInsteadAsync(PeerItem item)
     {
-        var header = new PeerHeader(_cluster["a"].Ring, 0, Final: false, NotAfter: ulong.MaxValue) { StandIn = 1 };
-        PeerReply reply = await _cluster[_cluster.Replica].Handler.AnswerAsync(
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue) { FallbackRank = 1 };
+        PeerReply reply = await _cluster[_cluster.Replica].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, "default", header, [item]), Cancellation);
         return reply.Results[0].Status;
     }

@@ -32,7 +32,7 @@ public sealed class MovedClockTests : IAsyncDisposable
         foreach (string name in (string[])["a", "b"])
         {
             ReplicaStatistics replicas = Statistics(name);
-            (replicas.Kept, replicas.Skipped).ShouldBe((Keys, 0), name);
+            (replicas.Replicated, replicas.Skipped).ShouldBe((Keys, 0), name);
         }
     }
 
@@ -43,7 +43,7 @@ public sealed class MovedClockTests : IAsyncDisposable
 
         await SetAllAsync(TestCluster.KeysOf(_cluster["a"], "b").Take(Keys));
 
-        (Statistics("b").Kept, Statistics("b").Skipped).ShouldBe((Keys, 0));
+        (Statistics("b").Replicated, Statistics("b").Skipped).ShouldBe((Keys, 0));
     }
 
     private async Task StartAsync(int behind)
@@ -58,8 +58,8 @@ public sealed class MovedClockTests : IAsyncDisposable
             for (int past = 0; past <= 60_000; past += 30_000)
             {
                 TimeSpan ahead = TimeSpan.FromDays(1) + TimeSpan.FromMilliseconds(past);
-                var header = new PeerHeader(1, HybridClock.Add(wall, ahead), Final: true, NotAfter: 0);
-                await _cluster[member.Name].Handler.AnswerAsync(
+                var header = new PeerHeader(1, HybridClock.Add(wall, ahead), IsFinal: true, NotAfter: 0);
+                await _cluster[member.Name].Handler.HandleAsync(
                     new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem("tiny")]),
                     Cancellation);
             }
@@ -70,11 +70,11 @@ public sealed class MovedClockTests : IAsyncDisposable
     {
         foreach (CacheKey key in keys)
         {
-            await _cluster[_cluster["a"].OwnerOf(key).Name].Group(ReplicaCluster.Group.Name)
+            await _cluster[_cluster["a"].GetOwner(key).Name].GetGroup(ReplicaCluster.Group.Name)
                 .SetAsync(key, new CacheValue("nut"u8.ToArray()), Cancellation);
         }
     }
 
     private ReplicaStatistics Statistics(string name) =>
-        _cluster[name].Group(ReplicaCluster.Group.Name).Statistics.Replicas;
+        _cluster[name].GetGroup(ReplicaCluster.Group.Name).Statistics.Replicas;
 }

@@ -31,7 +31,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
         Key = new CacheKey("pine");
         string[] order = [.. this["a"].View.Slots.Replicas(KeySlot.Of(Key.Bytes.Span), 2)
             .Select(number => Members[number].Name)];
-        (Owner, Replica, Other) = (this["a"].OwnerOf(Key).Name, order[0], order[1]);
+        (Owner, Replica, Other) = (this["a"].GetOwner(Key).Name, order[0], order[1]);
     }
 
     public CacheKey Key { get; }
@@ -53,7 +53,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public Group On(string name) => this[name].Group(PinyonNodeOptions.DefaultGroup);
+    public CacheGroup On(string name) => this[name].GetGroup(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>The value of the key at one node, as text; null = no value.</summary>
     public async Task<string?> TextAtAsync(string name, CacheKey? key = null)
@@ -66,7 +66,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     public Task<PeerResult> KeptAtAsync(string name, CacheKey? key = null) => _cluster.KeptAtAsync(name, key ?? Key);
 
     /// <summary>What a node knows of the key.</summary>
-    public EntryState StateAt(string name) => _cluster[name].OwnerFor("default").Look(Key).State;
+    public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;
 
     public async Task<string?> GetAsync(string name, CacheKey? key = null) =>
         await On(name).GetAsync(key ?? Key, Cancellation) is { } entry
@@ -83,28 +83,28 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     {
         var item = new PeerItem(Key, Encoding.ASCII.GetBytes(value ?? ""))
         {
-            State = new PeerState(version) { IsRemoved = value is null },
+            State = new PeerEntryState(version) { IsRemoved = value is null },
         };
-        PeerReply reply = await this[to].Handler.AnswerAsync(RequestOf(to, item), Cancellation);
+        PeerReply reply = await this[to].Handler.HandleAsync(RequestOf(to, item), Cancellation);
         return reply.Results[0];
     }
 
     public PeerRequest RequestOf(string to, PeerItem item) => new(
         PeerOperation.Replicate,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(this[to].Ring, Clock: 0, Final: false, NotAfter: ulong.MaxValue),
+        new PeerHeader(this[to].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue),
         [item]);
 
-    public void Set(string name, InProcessLink link) => Transport.Set(TestCluster.MemberNamed(name), link);
+    public void Set(string name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed(name), link);
 
     /// <inheritdoc cref="TestCluster.PingAsync"/>
     public Task PingAsync() => _cluster.PingAsync();
 
     /// <summary>How many calls with entries a member received.</summary>
-    public int Sent(string to) => Transport.Calls(TestCluster.MemberNamed(to), PeerOperation.Replicate);
+    public int Sent(string to) => Transport.GetRequestCount(TestCluster.MemberNamed(to), PeerOperation.Replicate);
 
     /// <summary>Runs a test whose clock advances while all of its tasks wait.</summary>
-    public void Run(Func<Task> test) => VirtualRun.Run(Time, TimeSpan.FromMinutes(1), test);
+    public void Run(Func<Task> test) => VirtualTimeContext.Run(Time, TimeSpan.FromMinutes(1), test);
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 }

@@ -18,17 +18,17 @@ public sealed class ReplicaEntriesTests : IDisposable
     private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 1 << 20, MaxValueBytes = Largest });
     private readonly FakeTimeProvider _time = new();
     private readonly HybridClock _clock;
-    private readonly ReplicaEntries _entries;
+    private readonly ReplicaStore _entries;
     private readonly EntryReader _reader;
 
     public ReplicaEntriesTests()
     {
         var time = new MonotonicTime(_time);
-        var floors = new EntryFloors(bytes: 1 << 16);
+        var floors = new InvalidationWatermarks(bytes: 1 << 16);
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, floors, time);
-        _entries = new ReplicaEntries(
-            _reader, new LongReads(_reader, _time), new EntryWriter(_store, time), floors, _clock, time);
+        _entries = new ReplicaStore(
+            _reader, new LargeValueReader(_reader, _time), new EntryWriter(_store, time), floors, _clock, time);
     }
 
     public void Dispose() => _store.Dispose();
@@ -97,7 +97,7 @@ public sealed class ReplicaEntriesTests : IDisposable
         foreach (ulong version in (ulong[])[ulong.MaxValue, ulong.MaxValue - 1, AfterDays(1.001)])
         {
             PeerResult taken = Take(version, value);
-            (taken.Status, taken.Version).ShouldBe((PeerStatus.Late, _clock.Now));
+            (taken.Status, taken.Version).ShouldBe((PeerStatus.DeadlineExceeded, _clock.Now));
         }
 
         Value.ShouldBe("here");
@@ -107,8 +107,8 @@ public sealed class ReplicaEntriesTests : IDisposable
     [Fact]
     public void Take_OfARemovalThatIsToLastForEver_LeavesATombstoneForTenMinutes()
     {
-        var item = new PeerItem("k", TimeToLive: long.MaxValue) { State = new PeerState(7) { IsRemoved = true } };
-        _entries.Take(item, notAfter: ulong.MaxValue, received: null, out _);
+        var item = new PeerItem("k", TimeToLive: long.MaxValue) { State = new PeerEntryState(7) { IsRemoved = true } };
+        _entries.Apply(item, notAfter: ulong.MaxValue, received: null, out _);
         Take(6, "older").Status.ShouldBe(PeerStatus.ConditionFailed);
 
         _time.Advance(TimeSpan.FromMinutes(10));
@@ -118,7 +118,7 @@ public sealed class ReplicaEntriesTests : IDisposable
 
     private ulong AfterDays(double days) => HybridClock.Add(_clock.Now, TimeSpan.FromDays(days));
 
-    private string? Value => _reader.Look("k") is { State: EntryState.Found } look
+    private string? Value => _reader.Lookup("k") is { State: EntryState.Found } look
         ? Encoding.ASCII.GetString(look.Value.Span)
         : null;
 
@@ -127,8 +127,8 @@ public sealed class ReplicaEntriesTests : IDisposable
         var item = new PeerItem(
             "k", Encoding.ASCII.GetBytes(value ?? ""), TimeToLive: value is null ? 1000 : 0)
         {
-            State = new PeerState(version) { IsRemoved = value is null },
+            State = new PeerEntryState(version) { IsRemoved = value is null },
         };
-        return _entries.Take(item, notAfter: ulong.MaxValue, received: null, out _);
+        return _entries.Apply(item, notAfter: ulong.MaxValue, received: null, out _);
     }
 }

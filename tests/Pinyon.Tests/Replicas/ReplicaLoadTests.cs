@@ -47,7 +47,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [Fact]
     public async Task Load_WhileTheReplicaIsSilent_AnswersAtOnce()
     {
-        _cluster.Set(_cluster.Replica, InProcessLink.Silent);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
 
         (await _cluster.GetAsync(_cluster.Owner)).ShouldBe("loaded");
 
@@ -60,7 +60,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.NotFound);
         await GetAndSendAsync();
 
-        _cluster.StateAt(_cluster.Replica).ShouldBe(EntryState.KnownAbsent);
+        _cluster.StateAt(_cluster.Replica).ShouldBe(EntryState.NegativeHit);
         _cluster.Time.Advance(TimeSpan.FromSeconds(6));
         _cluster.StateAt(_cluster.Replica).ShouldBe(EntryState.Absent, "no longer known");
     }
@@ -69,7 +69,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     public async Task Load_ThatIsNotToBeKept_LeavesNothingOlderAtTheReplica()
     {
         await _cluster.SendAsync(_cluster.Replica, 7, "old");
-        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("once") with { Keep = false });
+        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("once") with { IsCacheable = false });
         await GetAndSendAsync();
 
         _cluster.StateAt(_cluster.Replica).ShouldBe(EntryState.Absent);
@@ -188,9 +188,9 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     {
         cluster ??= _cluster;
         PeerRequest request = cluster.RequestOf(name, new PeerItem(cluster.Key));
-        PeerHeader header = request.Header with { Final = true, Wait = 10_000 };
+        PeerHeader header = request.Header with { IsFinal = true, WaitMilliseconds = 10_000 };
         return cluster[name].Handler
-            .AnswerAsync(request with { Operation = operation, Header = header }, Cancellation)
+            .HandleAsync(request with { Operation = operation, Header = header }, Cancellation)
             .AsTask();
     }
 

@@ -90,7 +90,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     public async Task Update_WhileItsOwnerIsAway_IsAnErrorAndNoStandInsBusiness()
     {
         await _cluster.SetAsync("a", "41");
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
 
         CacheException error = await Should.ThrowAsync<CacheException>(
             _cluster.On(_cluster.Other).IncrementAsync(_cluster.Key, cancellationToken: Cancellation).AsTask());

@@ -46,7 +46,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     public async Task Set_BelowAVersionMoreThanADayAhead_IsAcknowledgedWithoutFollowingIt()
     {
         _cluster.Transport.Listen(TestCluster.MemberNamed(_cluster.Replica), new ScriptedPeer(request => new PeerReply(
-            request.Header.Ring,
+            request.Header.RingChecksum,
             request.Header.Clock,
             [new PeerResult(PeerStatus.ConditionFailed, Version: ulong.MaxValue - 1)])));
 
@@ -58,9 +58,9 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Fact]
     public void Entry_BroughtLongAfterItsOwnerHasReturned_IsJudgedByItsVersionAlone() => _cluster.Run(async () =>
     {
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         await _cluster.SetAsync(_cluster.Replica, "instead");
-        _cluster.Set(_cluster.Owner, InProcessLink.Up);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
         await Task.Delay(TimeSpan.FromSeconds(10), _cluster.Time);
 
         PeerResult older = await _cluster.SendAsync(_cluster.Replica, version: 5, "older");
@@ -73,8 +73,8 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [InlineData(ulong.MaxValue - 1)]
     public async Task Set_AfterAReplicateOfAVersionThatCannotBe_IsStoredAndFollowsNothing(ulong version)
     {
-        (await _cluster.SendAsync(_cluster.Owner, version, "nonsense")).Status.ShouldBe(PeerStatus.Late);
-        (await _cluster.SendAsync(_cluster.Owner, version, null)).Status.ShouldBe(PeerStatus.Late);
+        (await _cluster.SendAsync(_cluster.Owner, version, "nonsense")).Status.ShouldBe(PeerStatus.DeadlineExceeded);
+        (await _cluster.SendAsync(_cluster.Owner, version, null)).Status.ShouldBe(PeerStatus.DeadlineExceeded);
 
         await Task.Run(() => _cluster.SetAsync(_cluster.Owner, "nut"), Cancellation)
             .WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
@@ -139,9 +139,9 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Fact]
     public async Task Clear_ToAFloorMoreThanADayAhead_HidesNothingThatComesLater()
     {
-        var header = new PeerHeader(_cluster["a"].Ring, Clock: 0, Final: false, NotAfter: ulong.MaxValue);
-        PeerItem item = default(PeerItem) with { State = new PeerState(ulong.MaxValue) };
-        await _cluster[_cluster.Owner].Handler.AnswerAsync(
+        var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        PeerItem item = default(PeerItem) with { State = new PeerEntryState(ulong.MaxValue) };
+        await _cluster[_cluster.Owner].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Clear, "default", header, [item]), Cancellation);
 
         await _cluster.SetAsync("a", "nut");
@@ -160,8 +160,8 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
             ahead: name => name == replica ? TimeSpan.FromMinutes(5) : TimeSpan.Zero);
         await SetTaggedAsync(cluster);   // the members are connected
         PeerItem item = isTag ? new PeerItem("tag") : default;
-        var header = new PeerHeader(cluster[replica].Ring, Clock: 0, Final: false, NotAfter: ulong.MaxValue);
-        await cluster[replica].Handler.AnswerAsync(
+        var header = new PeerHeader(cluster[replica].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        await cluster[replica].Handler.HandleAsync(
             new PeerRequest(isTag ? PeerOperation.RemoveTag : PeerOperation.Clear, "default", header, [item]),
             Cancellation);
 

@@ -61,7 +61,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     public async Task Set_IfItHasAVersion_IsKeptByTheReplicaIfItIsKept()
     {
         await _cluster.SetAsync("a", "nut");
-        ulong version = (await _cluster.On("a").TryGetAsync(_cluster.Key, Cancellation))!.Value.Version;
+        ulong version = (await _cluster.On("a").GetIfPresentAsync(_cluster.Key, Cancellation))!.Value.Version;
 
         await _cluster.On("b").TrySetAsync(
             _cluster.Key, new CacheValue("no"u8.ToArray()), WriteCondition.IfVersion(version - 1), Cancellation);
@@ -133,7 +133,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
             (await _cluster.TextAtAsync(_cluster.Replica, key)).ShouldBe("nut");
         }
 
-        _cluster.On(_cluster.Owner).Statistics.Replicas.ShouldBe(new ReplicaStatistics { Kept = 50 });
+        _cluster.On(_cluster.Owner).Statistics.Replicas.ShouldBe(new ReplicaStatistics { Replicated = 50 });
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [Fact]
     public async Task Set_WhileTheReplicaCannotBeReached_IsAcknowledgedAndCounted()
     {
-        _cluster.Set(_cluster.Replica, InProcessLink.Refused);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Refused);
 
         await _cluster.SetAsync(_cluster.Other, "nut");
 
@@ -168,7 +168,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [Fact]
     public void Set_WhileTheReplicaIsSilent_IsAcknowledgedAfterASecond() => _cluster.Run(async () =>
     {
-        _cluster.Set(_cluster.Replica, InProcessLink.Silent);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
 
         await _cluster.SetAsync(_cluster.Other, "nut");
 
@@ -180,7 +180,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     public async Task Write_ThatComesBehindItsTombstonesLife_IsRefusedByTheReplica()
     {
         PeerRequest request = _cluster.RequestOf(
-            _cluster.Replica, new PeerItem(_cluster.Key) { State = new PeerState(7) });
+            _cluster.Replica, new PeerItem(_cluster.Key) { State = new PeerEntryState(7) });
         ulong sent = new HybridClock(_cluster.Time).Now;
         ulong notAfter = 0;
         _cluster.Transport.BeforeDelivery = (_, seen) =>
@@ -192,10 +192,10 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
         HybridClock.Between(sent, notAfter).ShouldBe(TimeSpan.FromMinutes(10));
 
         _cluster.Time.Advance(TimeSpan.FromMinutes(11));
-        PeerReply reply = await _cluster[_cluster.Replica].Handler.AnswerAsync(
+        PeerReply reply = await _cluster[_cluster.Replica].Handler.HandleAsync(
             request with { Header = request.Header with { NotAfter = notAfter } }, Cancellation);
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.Late);
+        reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
     }
 
     [Theory]
@@ -212,7 +212,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
             (await cluster.TextAtAsync(name)).ShouldBe("nut");
         }
 
-        cluster.On(cluster.Owner).Statistics.Replicas.Kept.ShouldBe(kept);
+        cluster.On(cluster.Owner).Statistics.Replicas.Replicated.ShouldBe(kept);
     }
 
     [Fact]

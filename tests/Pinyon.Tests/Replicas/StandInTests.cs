@@ -28,19 +28,19 @@ public sealed class StandInTests : IAsyncDisposable
     public async Task Get_WithoutItsOwner_ReadsWhatWasWritten()
     {
         await _plain.SetAsync("a", "nut");
-        _plain.Set(_plain.Owner, InProcessLink.Refused);
+        _plain.Set(_plain.Owner, InProcessLinkState.Refused);
 
         foreach (string node in (string[])[_plain.Replica, _plain.Other])
         {
             (await _plain.GetAsync(node)).ShouldBe("nut", $"through {node}");
-            CacheEntry? seen = await _plain.On(node).TryGetAsync(_plain.Key, Cancellation);
+            CacheEntry? seen = await _plain.On(node).GetIfPresentAsync(_plain.Key, Cancellation);
             ScriptedLoader.TextOf(seen).ShouldBe("nut");
         }
 
-        _plain.On(_plain.Other).Statistics.Replicas.StandInReads.ShouldBe(2);
+        _plain.On(_plain.Other).Statistics.Replicas.FallbackReads.ShouldBe(2);
         Member replica = TestCluster.MemberNamed(_plain.Replica);
-        _plain.Transport.Calls(replica, PeerOperation.Load).ShouldBe(1);
-        _plain.Transport.Calls(replica, PeerOperation.Get).ShouldBe(1);
+        _plain.Transport.GetRequestCount(replica, PeerOperation.Load).ShouldBe(1);
+        _plain.Transport.GetRequestCount(replica, PeerOperation.Get).ShouldBe(1);
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class StandInTests : IAsyncDisposable
     {
         await _plain.SetAsync("a", "nut");
         await _plain.RemoveAsync("a");
-        _plain.Set(_plain.Owner, InProcessLink.Refused);
+        _plain.Set(_plain.Owner, InProcessLinkState.Refused);
 
         (await _plain.GetAsync(_plain.Replica)).ShouldBeNull();
         (await _plain.GetAsync(_plain.Other)).ShouldBeNull();
@@ -60,7 +60,7 @@ public sealed class StandInTests : IAsyncDisposable
         CacheKey[] keys = [.. Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))];
         var value = new CacheValue("nut"u8.ToArray());
         await _plain.On("a").SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, value))], Cancellation);
-        _plain.Set("b", InProcessLink.Refused);
+        _plain.Set("b", InProcessLinkState.Refused);
 
         foreach (string node in (string[])["a", "c"])
         {
@@ -74,7 +74,7 @@ public sealed class StandInTests : IAsyncDisposable
     public async Task Get_OfAMissingKeyWithoutItsOwner_IsLoadedOnceAtTheStandIn()
     {
         _loader.Hold();
-        _cluster.Set(_cluster.Owner, InProcessLink.Refused);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
 
         Task<string?>[] gets = [.. Enumerable.Range(0, 20)
             .Select(i => _cluster.GetAsync(i % 2 == 0 ? _cluster.Replica : _cluster.Other))];
@@ -91,7 +91,7 @@ public sealed class StandInTests : IAsyncDisposable
     public async Task GetMany_OfMissingKeysWithoutAnyOwner_LoadsThemAtTheirStandIns()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 20).Select(i => new CacheKey($"key-{i}"))];
-        _cluster.Set("b", InProcessLink.Refused);
+        _cluster.Set("b", InProcessLinkState.Refused);
 
         IReadOnlyList<BatchGetResult> read = await _cluster.On("a").GetManyAsync(keys, Cancellation);
 
@@ -104,19 +104,19 @@ public sealed class StandInTests : IAsyncDisposable
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = 2));
         await cluster.SetAsync("a", "nut");
-        cluster.Set(cluster.Owner, InProcessLink.Refused);
-        cluster.Set(cluster.Replica, InProcessLink.Refused);
+        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
+        cluster.Set(cluster.Replica, InProcessLinkState.Refused);
 
         (await cluster.GetAsync(cluster.Other)).ShouldBe("nut");
-        cluster.On(cluster.Other).Statistics.Replicas.StandInReads.ShouldBe(1);
+        cluster.On(cluster.Other).Statistics.Replicas.FallbackReads.ShouldBe(1);
     }
 
     [Fact]
     public async Task Get_WithAllThatKeepItGone_FindsNothing()
     {
         await _plain.SetAsync("a", "nut");
-        _plain.Set(_plain.Owner, InProcessLink.Refused);
-        _plain.Set(_plain.Replica, InProcessLink.Refused);
+        _plain.Set(_plain.Owner, InProcessLinkState.Refused);
+        _plain.Set(_plain.Replica, InProcessLinkState.Refused);
 
         (await _plain.GetAsync(_plain.Other)).ShouldBeNull();
     }
@@ -141,14 +141,14 @@ public sealed class StandInTests : IAsyncDisposable
         }
 
         failure.ShouldBe(CacheFailure.TimedOut);
-        _plain.On(_plain.Other).Statistics.Replicas.StandInReads.ShouldBe(0);
+        _plain.On(_plain.Other).Statistics.Replicas.FallbackReads.ShouldBe(0);
     });
 
     [Fact]
     public void Write_WithoutItsOwner_IsKeptByTheReplicaAndGivenToTheOwner() => _plain.Run(async () =>
     {
         await _plain.SetAsync("a", "nut");
-        _plain.Set(_plain.Owner, InProcessLink.Refused);
+        _plain.Set(_plain.Owner, InProcessLinkState.Refused);
 
         foreach (string node in (string[])[_plain.Replica, _plain.Other])
         {
@@ -156,7 +156,7 @@ public sealed class StandInTests : IAsyncDisposable
             (await _plain.GetAsync(_plain.Other)).ShouldBe($"cone of {node}");
         }
 
-        _plain.Set(_plain.Owner, InProcessLink.Up);
+        _plain.Set(_plain.Owner, InProcessLinkState.Up);
         await Task.Delay(TimeSpan.FromSeconds(3), _plain.Time);
 
         (await _plain.TextAtAsync(_plain.Owner)).ShouldBe($"cone of {_plain.Other}");
@@ -171,10 +171,10 @@ public sealed class StandInTests : IAsyncDisposable
             new ValueTask(request.Operation is PeerOperation.Replicate ? held.Task : Task.CompletedTask);
         Task old = _plain.SetAsync(_plain.Owner, "old");
         await Task.Delay(TimeSpan.FromMilliseconds(10), _plain.Time);
-        _plain.Set(_plain.Owner, InProcessLink.Refused);
+        _plain.Set(_plain.Owner, InProcessLinkState.Refused);
         await _plain.SetAsync(_plain.Other, "new");
 
-        _plain.Set(_plain.Owner, InProcessLink.Up);
+        _plain.Set(_plain.Owner, InProcessLinkState.Up);
         held.SetResult();
         await old;
         await Task.Delay(TimeSpan.FromSeconds(3), _plain.Time);
@@ -188,14 +188,14 @@ public sealed class StandInTests : IAsyncDisposable
         await using var cluster =
             new ReplicaCluster(ReplicaCluster.Group.With(group => group.NearCacheMinReadsPerSecond = 0));
         await cluster.SetAsync("a", "nut");
-        cluster.Set(cluster.Owner, InProcessLink.Refused);
+        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
 
         for (int i = 0; i < 5; i++)
         {
             (await cluster.GetAsync(cluster.Other)).ShouldBe("nut");
         }
 
-        cluster.Transport.Calls(TestCluster.MemberNamed(cluster.Replica), PeerOperation.Load).ShouldBe(5);
-        cluster.On(cluster.Replica).Statistics.Copies.Granted.ShouldBe(0);
+        cluster.Transport.GetRequestCount(TestCluster.MemberNamed(cluster.Replica), PeerOperation.Load).ShouldBe(5);
+        cluster.On(cluster.Replica).Statistics.NearCache.Granted.ShouldBe(0);
     }
 }

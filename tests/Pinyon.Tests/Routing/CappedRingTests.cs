@@ -26,7 +26,7 @@ public sealed class CappedRingTests
             int[] without =
                 [.. Enumerable.Range(0, count).OrderBy(_ => random.Next()).Take(round % Math.Min(count, 5))];
 
-            ring.Deal(without).ShouldBe(SlotBySlot(members, cap, without), $"without {string.Join(' ', without)}");
+            ring.Assign(without).ShouldBe(SlotBySlot(members, cap, without), $"without {string.Join(' ', without)}");
         }
     }
 

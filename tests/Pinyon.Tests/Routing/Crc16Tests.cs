@@ -10,7 +10,7 @@ public sealed class Crc16Tests
     [InlineData("A", 0x58E5)]
     [InlineData("123456789", 0x31C3)]
     public void Of_PublishedVector_Matches(string text, int expected) =>
-        Crc16.Of(Encoding.ASCII.GetBytes(text)).ShouldBe((ushort)expected);
+        Crc16.Compute(Encoding.ASCII.GetBytes(text)).ShouldBe((ushort)expected);
 
     [Theory]
     [InlineData(1)]
@@ -24,7 +24,7 @@ public sealed class Crc16Tests
             var bytes = new byte[length];
             random.NextBytes(bytes);
 
-            Crc16.Of(bytes).ShouldBe(BitByBit(bytes), $"seed {seed}, length {length}");
+            Crc16.Compute(bytes).ShouldBe(BitByBit(bytes), $"seed {seed}, length {length}");
         }
     }
 

@@ -34,7 +34,7 @@ public sealed class KeySlotTests
     {
         byte[] bytes = Encoding.UTF8.GetBytes(key);
 
-        KeySlot.Of(bytes).ShouldBe(Crc16.Of(bytes) % 16384);
+        KeySlot.Of(bytes).ShouldBe(Crc16.Compute(bytes) % 16384);
     }
 
     private static int SlotOf(string key) => KeySlot.Of(Encoding.UTF8.GetBytes(key));

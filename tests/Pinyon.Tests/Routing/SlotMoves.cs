@@ -15,10 +15,10 @@ internal readonly record struct SlotMoves(int Moved, int Unavoidable)
     public static IEnumerable<SlotMoves> OfEveryLeave(MembershipSnapshot members)
     {
         var ring = new CappedRing(members, SlotTable.VirtualNodes, SlotTable.CapPercent);
-        ushort[] before = ring.Deal([]);
+        ushort[] before = ring.Assign([]);
         for (int leaver = 0; leaver < members.Members.Length; leaver++)
         {
-            ushort[] after = ring.Deal([leaver]);
+            ushort[] after = ring.Assign([leaver]);
             int moved = before.Zip(after).Count(owners => owners.First != owners.Second);
             yield return new SlotMoves(moved, before.Count(owner => owner == leaver));
         }

@@ -20,9 +20,9 @@ public sealed class SlotTableGoldenTests
     {
         var table = new SlotTable(new MembershipSnapshot(members.Split(' ').Select(Parse)));
 
-        table.Fingerprint.ShouldBe(fingerprint);
+        table.RingChecksum.ShouldBe(fingerprint);
         HashOf(table.OwnerOf).ShouldBe(owners);
-        HashOf(table.StandInOf).ShouldBe(standIns);
+        HashOf(table.FallbackOf).ShouldBe(standIns);
     }
 
     // The hash of one byte for each slot, the member's index in the order of names.

@@ -10,7 +10,7 @@ public sealed class SlotTableReplicaTests
     {
         var table = new SlotTable(Clusters.Equal(1));
 
-        table.StandInOf(0).ShouldBe(SlotTable.None);
+        table.FallbackOf(0).ShouldBe(SlotTable.None);
         table.Replicas(0, 3).ShouldBeEmpty();
     }
 
@@ -28,7 +28,7 @@ public sealed class SlotTableReplicaTests
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
             string owner = SlotMoves.NameOfOwner(table, slot);
-            string standIn = table.Members.Members[table.StandInOf(slot)].Name;
+            string standIn = table.Members.Members[table.FallbackOf(slot)].Name;
 
             standIn.ShouldNotBe(owner);
             standIn.ShouldBe(SlotMoves.NameOfOwner(without[owner], slot));
@@ -57,7 +57,7 @@ public sealed class SlotTableReplicaTests
         all.Length.ShouldBe(3);
         table.Replicas(77, 0).ShouldBeEmpty();
         table.Replicas(77, 2).ShouldBe(all[..2]);
-        table.StandInOf(77).ShouldBe(all[0]);
+        table.FallbackOf(77).ShouldBe(all[0]);
     }
 
     [Fact]

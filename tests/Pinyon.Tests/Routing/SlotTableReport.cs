@@ -49,7 +49,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
             best = Math.Min(best, time.GetElapsedTime(start).TotalMilliseconds);
 
             start = time.GetTimestamp();
-            table.StandInOf(0).ShouldNotBe(table.OwnerOf(0));
+            table.FallbackOf(0).ShouldNotBe(table.OwnerOf(0));
             bestStandIn = Math.Min(bestStandIn, time.GetElapsedTime(start).TotalMilliseconds);
         }
 

@@ -41,7 +41,7 @@ public sealed class SlotTableTests
             random.Shuffle(members);
             var table = new SlotTable(new MembershipSnapshot(members));
 
-            table.Fingerprint.ShouldBe(expected.Fingerprint, $"seed {seed}");
+            table.RingChecksum.ShouldBe(expected.RingChecksum, $"seed {seed}");
             Owners(table).ShouldBe(Owners(expected), $"seed {seed}");
         }
     }
@@ -56,7 +56,7 @@ public sealed class SlotTableTests
         {
             var table = new SlotTable(Snapshot(permutation));
 
-            table.Fingerprint.ShouldBe(expected.Fingerprint);
+            table.RingChecksum.ShouldBe(expected.RingChecksum);
             Owners(table).ShouldBe(Owners(expected));
         }
     }
@@ -99,9 +99,9 @@ public sealed class SlotTableTests
     [Fact]
     public void Fingerprint_AddressChanges_StaysTheSame()
     {
-        ulong before = new SlotTable(new MembershipSnapshot([new Member("a", "10.0.0.1:7946")])).Fingerprint;
+        ulong before = new SlotTable(new MembershipSnapshot([new Member("a", "10.0.0.1:7946")])).RingChecksum;
 
-        new SlotTable(new MembershipSnapshot([new Member("a", "[::1]:1")])).Fingerprint.ShouldBe(before);
+        new SlotTable(new MembershipSnapshot([new Member("a", "[::1]:1")])).RingChecksum.ShouldBe(before);
     }
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class SlotTableTests
         (string, int)[][] sets =
             [[("a", 1)], [("a", 2)], [("b", 1)], [("ab", 1)], [("a", 1), ("b", 1)], [("a", 1), ("b", 2)]];
 
-        sets.Select(set => new SlotTable(Snapshot(set)).Fingerprint).Distinct().Count().ShouldBe(sets.Length);
+        sets.Select(set => new SlotTable(Snapshot(set)).RingChecksum).Distinct().Count().ShouldBe(sets.Length);
     }
 
     [Fact]

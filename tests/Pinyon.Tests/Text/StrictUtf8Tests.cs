@@ -15,7 +15,7 @@ public sealed class StrictUtf8Tests
     [InlineData("\ufffd")]
     public void GetBytes_OfText_AreItsUtf8(string text)
     {
-        StrictUtf8.FaultOf(text).ShouldBeNull();
+        StrictUtf8.GetValidationError(text).ShouldBeNull();
         StrictUtf8.GetBytes(text).ShouldBe(Encoding.UTF8.GetBytes(text));
     }
 
@@ -37,7 +37,7 @@ public sealed class StrictUtf8Tests
 
     [Fact]
     public void GetBytes_HalfBehindAPair_NamesTheHalf() =>
-        StrictUtf8.FaultOf("\ud83d\ude00\ude00").ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
+        StrictUtf8.GetValidationError("\ud83d\ude00\ude00").ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
 
     [Fact]
     public void GetBytes_OfNoText_IsTheCallersFault() =>

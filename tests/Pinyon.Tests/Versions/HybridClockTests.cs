@@ -186,11 +186,11 @@ public sealed class HybridClockTests
         ulong inADay = HybridClock.Add(clock.Now, most);
         ulong later = HybridClock.Add(clock.Now, most + TimeSpan.FromMilliseconds(1));
 
-        clock.IsCredible(inADay).ShouldBeTrue();
-        clock.IsCredible(later).ShouldBeFalse();
-        clock.IsCredible(ulong.MaxValue).ShouldBeFalse();
+        clock.IsPlausible(inADay).ShouldBeTrue();
+        clock.IsPlausible(later).ShouldBeFalse();
+        clock.IsPlausible(ulong.MaxValue).ShouldBeFalse();
         clock.Next(later);
-        clock.IsCredible(later).ShouldBeTrue("this clock is there itself");
+        clock.IsPlausible(later).ShouldBeTrue("this clock is there itself");
     }
 
     [Fact]

@@ -12,42 +12,42 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Pinyon's implementation of <see cref="HybridCache"/>, with an in-process L1 cache and the cluster as L2. This class
-/// serves L1 hits itself, and delegates all other calls to <see cref="HybridReads"/> and <see cref="HybridWrites"/>.
+/// serves L1 hits itself, and delegates all other calls to <see cref="HybridCacheReader"/> and <see cref="HybridCacheWriter"/>.
 /// </summary>
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
     /// <summary>The maximum number of keys or tags that one batch removal processes concurrently.</summary>
-    private const int MostRemovals = 64;
+    private const int MaxConcurrentRemovals = 64;
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(10);
 
     private readonly CancellationTokenSource _disposed = new();
-    private readonly FirstLevel _first;
-    private readonly CoarseTime _time;
-    private readonly CallRules _rules;
-    private readonly HybridEvents _events;
-    private readonly HybridReads _reads;
-    private readonly HybridWrites _writes;
-    private readonly ITimer _sweep;
+    private readonly L1Cache _l1;
+    private readonly CoarseClock _clock;
+    private readonly HybridCallFactory _callFactory;
+    private readonly HybridEventReporter _events;
+    private readonly HybridCacheReader _reader;
+    private readonly HybridCacheWriter _writer;
+    private readonly ITimer _sweepTimer;
 
-    public ClusterHybridCache(Group group, PinyonHybridCacheOptions options, IServiceProvider services)
+    public ClusterHybridCache(CacheGroup group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
-        SecondLevel second = group.AsSecondLevel();
+        L2Cache l2 = group.AsL2Cache();
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeMeter.Name);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
-        _events = new HybridEvents(
-            group.Name, second.Counters, options, meter, new QuietLogger(logger), second.Node.Time);
-        _first = new FirstLevel(options, _events);
-        _rules = new CallRules(options, _events);
-        _time = new CoarseTime(second.Node.Time, second.Node.TimeProvider);
+        _events = new HybridEventReporter(
+            group.Name, l2.Counters, options, meter, new NonThrowingLogger(logger), l2.Node.Time);
+        _l1 = new L1Cache(options, _events);
+        _callFactory = new HybridCallFactory(options, _events);
+        _clock = new CoarseClock(l2.Node.Time, l2.Node.TimeProvider);
 
-        var payloads = new Payloads(services.GetRequiredService<ValueCodecs>(), options.MaximumPayloadBytes, _events);
-        var levels = new BothLevels(_first, second, payloads, _events);
-        var parts = new HybridParts(levels, _events, options.MaximumFactoryTime, _disposed.Token);
-        _reads = new HybridReads(parts);
-        _writes = new HybridWrites(parts);
-        using AsyncFlowControl ofNoRequest = ExecutionContext.SuppressFlow();
-        _sweep = parts.Time.CreateTimer(_ => Sweep(levels.Now), state: null, SweepInterval, SweepInterval);
+        var serializer = new PayloadSerializer(services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
+        var tiers = new TieredReader(_l1, l2, serializer, _events);
+        var components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
+        _reader = new HybridCacheReader(components);
+        _writer = new HybridCacheWriter(components);
+        using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
+        _sweepTimer = components.Time.CreateTimer(_ => Sweep(tiers.Now), state: null, SweepInterval, SweepInterval);
     }
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
@@ -57,9 +57,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryHit(_first.Find(key), options, tags, out T value, cancellationToken)
+        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : MissAsync(key, Bind(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         ReadOnlySpan<char> key,
@@ -68,9 +68,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryHit(_first.Find(key), options, tags, out T value, cancellationToken)
+        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : MissAsync(key.ToString(), Bind(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -79,9 +79,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryHit(_first.Find(key), options, tags, out T value, cancellationToken)
+        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : MissAsync(key, Bind(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         ReadOnlySpan<char> key,
@@ -90,15 +90,15 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryHit(_first.Find(key), options, tags, out T value, cancellationToken)
+        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : MissAsync(key.ToString(), Bind(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, cancellationToken);
 
     public override ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
         string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default)
         where T : default =>
-        TryHit(_first.Find(key), options, tags: null, out T value, cancellationToken) ? new((true, value))
-        : Begin(key, options, null, cancellationToken) is { } call ? _reads.TryGetAsync<T>(call, cancellationToken)
+        TryGetFromL1(_l1.Find(key), options, tags: null, out T value, cancellationToken) ? new((true, value))
+        : TryCreateCall(key, options, null, cancellationToken) is { } call ? _reader.TryGetAsync<T>(call, cancellationToken)
         : default;
 
     public override ValueTask SetAsync<T>(
@@ -107,20 +107,20 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        Begin(key, options, tags, cancellationToken) is { } call
-            ? _writes.SetAsync(call, value, cancellationToken)
+        TryCreateCall(key, options, tags, cancellationToken) is { } call
+            ? _writer.SetAsync(call, value, cancellationToken)
             : default;
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
-        Begin(key, null, null, cancellationToken) is { } call ? _writes.RemoveAsync(call, cancellationToken) : default;
+        TryCreateCall(key, null, null, cancellationToken) is { } call ? _writer.RemoveAsync(call, cancellationToken) : default;
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         RemoveEachAsync(keys, key => RemoveAsync(key, cancellationToken));
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
-        ThrowIfEnded(cancellationToken);
-        return string.IsNullOrEmpty(tag) ? default : _writes.RemoveByTagAsync(tag, cancellationToken);
+        ThrowIfDisposedOrCancelled(cancellationToken);
+        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
     }
 
     public override ValueTask RemoveByTagAsync(
@@ -128,14 +128,14 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         RemoveEachAsync(tags, tag => RemoveByTagAsync(tag, cancellationToken));
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
-        Begin(key, null, null, cancellationToken) is { } call ? _writes.ExpireAsync(call, cancellationToken) : default;
+        TryCreateCall(key, null, null, cancellationToken) is { } call ? _writer.ExpireAsync(call, cancellationToken) : default;
 
     public override ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default)
     {
-        if (!allowFailSafe) return RemoveByTagAsync(HybridWrites.EveryTag, cancellationToken);
+        if (!allowFailSafe) return RemoveByTagAsync(HybridCacheWriter.WildcardTag, cancellationToken);
 
-        ThrowIfEnded(cancellationToken);
-        return _writes.ExpireAllAsync(cancellationToken);
+        ThrowIfDisposedOrCancelled(cancellationToken);
+        return _writer.ExpireAllAsync(cancellationToken);
     }
 
     public void Dispose()
@@ -143,68 +143,68 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         // The container disposes this instance once for each service type under which it was resolved.
         if (_disposed.IsCancellationRequested) return;
 
-        _sweep.Dispose();
-        _first.Close();
+        _sweepTimer.Dispose();
+        _l1.Close();
         _disposed.Cancel();
     }
 
     // The lambdas are created in separate methods, so that the callers do not allocate a closure on a cache hit.
-    private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> Bind<TState, T>(
+    private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> BindState<TState, T>(
         TState state, Func<TState, CancellationToken, ValueTask<T>> factory) => (_, token) => factory(state, token);
 
-    private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> Bind<TState, T>(
+    private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> BindState<TState, T>(
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
 
     private static async ValueTask RemoveEachAsync(IEnumerable<string>? names, Func<string, ValueTask> remove)
     {
-        foreach (string[] some in (names ?? []).Chunk(MostRemovals))
+        foreach (string[] batch in (names ?? []).Chunk(MaxConcurrentRemovals))
         {
-            await Task.WhenAll(some.Select(async name => await remove(name)));
+            await Task.WhenAll(batch.Select(async name => await remove(name)));
         }
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool TryHit<T>(
-        LocalEntry? entry,
+    private bool TryGetFromL1<T>(
+        L1Entry? entry,
         HybridCacheEntryOptions? options,
         IEnumerable<string>? tags,
         out T value,
         CancellationToken cancellationToken)
     {
         value = default!;
-        if (entry is not LocalValue<T> typed || cancellationToken.IsCancellationRequested) return false;
-        if (!entry.IsHit(_time.Latest) || !_rules.ReadsLocal(entry.Key, options)) return false;
+        if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
+        if (!entry.IsHit(_clock.UpperBound) || !_callFactory.CanReadL1(entry.Key, options)) return false;
         // Count the hit before copying the value. In the opposite order, the atomic increment would stall until the
         // copy's writes have completed.
-        _events.Note(HybridEventKind.LocalHit, entry.Key, tags);
+        _events.Report(HybridCacheEventKind.LocalHit, entry.Key, tags);
         return typed.TryRead(out value);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private ValueTask<T> MissAsync<T>(
+    private ValueTask<T> GetOrCreateSlowAsync<T>(
         string key,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         PinyonEntryOptions? options,
         IEnumerable<string>? tags,
         CancellationToken cancellationToken)
     {
-        HybridCall? call = Begin(key, options, tags, cancellationToken);
-        if (call is not null) return _reads.GetOrCreateAsync(call, factory, cancellationToken);
-        options = _rules.OptionsOf(key, options);
-        return options.Has(HybridCacheEntryFlags.DisableUnderlyingData)
+        HybridCall? call = TryCreateCall(key, options, tags, cancellationToken);
+        if (call is not null) return _reader.GetOrCreateAsync(call, factory, cancellationToken);
+        options = _callFactory.ResolveOptions(key, options);
+        return options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData)
             ? default
             : factory(new PinyonEntryContext(options), cancellationToken);
     }
 
-    private HybridCall? Begin(
+    private HybridCall? TryCreateCall(
         string key, PinyonEntryOptions? options, IEnumerable<string>? tags, CancellationToken cancellationToken)
     {
-        ThrowIfEnded(cancellationToken);
-        return _rules.CallOf(key, options, tags);
+        ThrowIfDisposedOrCancelled(cancellationToken);
+        return _callFactory.TryCreateCall(key, options, tags);
     }
 
-    private void ThrowIfEnded(CancellationToken cancellationToken)
+    private void ThrowIfDisposedOrCancelled(CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, typeof(HybridCache));
         cancellationToken.ThrowIfCancellationRequested();
@@ -212,7 +212,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     private void Sweep(long now)
     {
-        _time.Align();
-        _first.Sweep(now);
+        _clock.Recalibrate();
+        _l1.Sweep(now);
     }
 }

@@ -7,16 +7,16 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// flight).
 /// </summary>
 /// <param name="call">The call that started the load.</param>
-/// <param name="type">The type of the value being loaded.</param>
-internal sealed class LocalFlight(HybridCall call, Type type)
+/// <param name="valueType">The type of the value being loaded.</param>
+internal sealed class LocalFlight(HybridCall call, Type valueType)
 {
     public HybridCall Call => call;
 
     /// <summary>Cancels the load's factory. This source has no timer, so it does not need to be disposed.</summary>
     public CancellationTokenSource Cancellation { get; } = new();
 
-    /// <summary>Completes with a <see cref="FlightOutcome{T}"/> when the load has succeeded or failed.</summary>
-    public TaskCompletionSource<object> Landed { get; } = new();
+    /// <summary>Completes with a <see cref="LocalFlightResult{T}"/> when the load has succeeded or failed.</summary>
+    public TaskCompletionSource<object> Completed { get; } = new();
 
     /// <summary>
     /// Completes when the load finishes or when a write invalidates it. In both cases, callers that joined the load
@@ -25,46 +25,46 @@ internal sealed class LocalFlight(HybridCall call, Type type)
     public TaskCompletionSource Detached { get; } = new();
 
     /// <summary>
-    /// The number of callers that are waiting for this load. Guarded by the lock of <see cref="LocalFlights"/>.
+    /// The number of callers that are waiting for this load. Guarded by the lock of <see cref="LocalFlightTable"/>.
     /// </summary>
-    public int Waiters { get; set; }
+    public int WaiterCount { get; set; }
 
     /// <summary>
     /// Whether the load continues in the background when no caller is waiting for it. Guarded by the lock of
-    /// <see cref="LocalFlights"/>.
+    /// <see cref="LocalFlightTable"/>.
     /// </summary>
-    public bool GoesOn { get; set; }
+    public bool ContinuesInBackground { get; set; }
 
     /// <summary>
     /// Completes when the load finishes, or when its factory has run for so long that a second load of the key may
     /// start.
     /// </summary>
-    public TaskCompletionSource Due { get; } = new();
+    public TaskCompletionSource CompletedOrOverdue { get; } = new();
 
     /// <summary>
     /// The highest caller sequence number for which this load's result is known to be up to date. Callers with a higher
     /// number arrived after the last check, and must look up the key again.
     /// </summary>
-    public long CurrentFor { get; set; }
+    public long ValidThroughSequence { get; set; }
 
     /// <summary>
     /// The time at which the load started, in milliseconds on the node's clock. Soft timeouts are measured from this
     /// time, so that a hanging load does not delay each new caller by the full timeout.
     /// </summary>
-    public long Began { get; init; }
+    public long StartTime { get; init; }
 
     /// <summary>
     /// Returns true if a caller can keep waiting for this load after a write has detached it. That requires that the
     /// result is up to date for the caller's sequence number, and that the load has finished or is not yet overdue.
     /// </summary>
-    public bool StillServes(long arrival) =>
-        arrival <= CurrentFor && (Landed.Task.IsCompleted || !Due.Task.IsCompleted);
+    public bool IsStillValidFor(long callerSequence) =>
+        callerSequence <= ValidThroughSequence && (Completed.Task.IsCompleted || !CompletedOrOverdue.Task.IsCompleted);
 
     /// <summary>
     /// Returns true if another call for the same key can share this load, because it has the same value type, flags and
     /// fail-safe setting.
     /// </summary>
-    public bool Serves(HybridCall other, Type otherType) => type == otherType
+    public bool IsCompatibleWith(HybridCall other, Type otherType) => valueType == otherType
         && call.Options.IsFailSafeEnabled.GetValueOrDefault() == other.Options.IsFailSafeEnabled.GetValueOrDefault()
         && call.Options.Flags.GetValueOrDefault() == other.Options.Flags.GetValueOrDefault();
 

@@ -6,11 +6,11 @@ using Pinyon.Peers;
 namespace Pinyon.AspNetCore.Hybrid.Levels;
 
 /// <summary>The header that precedes each serialized <c>HybridCache</c> value that is stored in the cluster.</summary>
-/// <param name="Serializer">The ID of the serialization format in which the value was written.</param>
-/// <param name="Schema">The schema version that the application assigned to the value's type.</param>
+/// <param name="FormatId">The ID of the serialization format in which the value was written.</param>
+/// <param name="SchemaVersion">The schema version that the application assigned to the value's type.</param>
 /// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
-/// <param name="Reload">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
-internal readonly record struct PayloadHeader(uint Serializer, int Schema, bool IsNull, Reload? Reload)
+/// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+internal readonly record struct PayloadHeader(uint FormatId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
 {
     // The binary layout of a payload:
     //
@@ -23,10 +23,10 @@ internal readonly record struct PayloadHeader(uint Serializer, int Schema, bool 
     // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need
     // not agree.
 
-    private const byte NullMark = 1;
-    private const byte ReloadMark = 2;
+    private const byte NullFlag = 1;
+    private const byte ReloadInfoFlag = 2;
 
-    private static ReadOnlySpan<byte> Start => [(byte)'H', 1];
+    private static ReadOnlySpan<byte> Signature => [(byte)'H', 1];
 
     /// <summary>
     /// Splits a payload into its header and the serialized value. The input is untrusted, because any client can write
@@ -38,60 +38,60 @@ internal readonly record struct PayloadHeader(uint Serializer, int Schema, bool 
         header = default;
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
-        if (!reader.IsNext(Start, advancePast: true)) return false;
-        if (!reader.TryRead(out byte marks) || marks > (NullMark | ReloadMark)) return false;
-        if (!reader.TryReadLittleEndian(out int serializer)) return false;
+        if (!reader.IsNext(Signature, advancePast: true)) return false;
+        if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag)) return false;
+        if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
 
-        bool hasReload = (marks & ReloadMark) != 0;
-        header = new((uint)serializer, schema, (marks & NullMark) != 0, hasReload ? ReadReload(ref reader) : null);
+        bool hasReload = (flags & ReloadInfoFlag) != 0;
+        header = new((uint)formatId, schema, (flags & NullFlag) != 0, hasReload ? ReadReloadInfo(ref reader) : null);
         value = payload[(int)reader.Consumed..];
-        return !hasReload || header.Reload is not null;
+        return !hasReload || header.ReloadInfo is not null;
     }
 
     public void Write(IBufferWriter<byte> target)
     {
-        target.Write(Start);
-        target.Write([(byte)((IsNull ? NullMark : 0) | (Reload is null ? 0 : ReloadMark))]);
-        Write(target, Serializer, sizeof(uint));
-        Write(target, Schema, sizeof(int));
-        if (Reload is null) return;
+        target.Write(Signature);
+        target.Write([(byte)((IsNull ? NullFlag : 0) | (ReloadInfo is null ? 0 : ReloadInfoFlag))]);
+        Write(target, FormatId, sizeof(uint));
+        Write(target, SchemaVersion, sizeof(int));
+        if (ReloadInfo is null) return;
 
-        Write(target, Reload.Grace, sizeof(long));
-        Write(target, Reload.Refresh, sizeof(long));
-        Write(target, Reload.LastModified?.UtcTicks ?? 0, sizeof(long));
-        WriteText(target, Encoding.UTF8.GetBytes(Reload.ETag ?? ""));
-        Write(target, Reload.Tags.Length, sizeof(byte));
-        foreach (ReadOnlyMemory<byte> tag in Reload.Tags) WriteText(target, tag.Span);
+        Write(target, ReloadInfo.FailSafePeriod, sizeof(long));
+        Write(target, ReloadInfo.RefreshPeriod, sizeof(long));
+        Write(target, ReloadInfo.LastModified?.UtcTicks ?? 0, sizeof(long));
+        WriteString(target, Encoding.UTF8.GetBytes(ReloadInfo.ETag ?? ""));
+        Write(target, ReloadInfo.Tags.Length, sizeof(byte));
+        foreach (ReadOnlyMemory<byte> tag in ReloadInfo.Tags) WriteString(target, tag.Span);
     }
 
-    private static Reload? ReadReload(ref SequenceReader<byte> reader)
+    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader)
     {
-        if (!TryRead(ref reader, EntryLife.Longest, out long grace)) return null;
-        if (!TryRead(ref reader, EntryLife.Longest, out long refresh)) return null;
+        if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long failSafePeriod)) return null;
+        if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
         if (!TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)) return null;
-        if (ReadText(ref reader) is not { } etag) return null;
+        if (ReadString(ref reader) is not { } etag) return null;
         if (!reader.TryRead(out byte count) || count > PeerItem.MaxTags) return null;
 
         var tags = new ReadOnlyMemory<byte>[count];
-        for (int i = 0; i < count; i++) tags[i] = ReadText(ref reader);
+        for (int i = 0; i < count; i++) tags[i] = ReadString(ref reader);
         if (Array.Exists(tags, static tag => tag.Length is 0 or > PeerItem.MaxTagLength)) return null;
-        return new Reload(grace, refresh, [.. tags])
+        return new EntryReloadInfo(failSafePeriod, refreshPeriod, [.. tags])
         {
             ETag = etag.Length == 0 ? null : Encoding.UTF8.GetString(etag),
             LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
         };
     }
 
-    private static bool TryRead(ref SequenceReader<byte> reader, long most, out long number) =>
-        reader.TryReadLittleEndian(out number) && number >= 0 && number <= most;
+    private static bool TryRead(ref SequenceReader<byte> reader, long max, out long number) =>
+        reader.TryReadLittleEndian(out number) && number >= 0 && number <= max;
 
-    private static byte[]? ReadText(ref SequenceReader<byte> reader) =>
+    private static byte[]? ReadString(ref SequenceReader<byte> reader) =>
         reader.TryReadLittleEndian(out int length) && length >= 0 && reader.TryReadExact(length, out var text)
             ? text.ToArray()
             : null;
 
-    private static void WriteText(IBufferWriter<byte> target, ReadOnlySpan<byte> text)
+    private static void WriteString(IBufferWriter<byte> target, ReadOnlySpan<byte> text)
     {
         Write(target, text.Length, sizeof(int));
         target.Write(text);

@@ -13,41 +13,41 @@ namespace Pinyon.Peering.Lanes.Sockets;
 /// A TCP connect alone is not enough: a frozen process still accepts connections, but sends no hello.
 /// </remarks>
 /// <param name="options">Provides the connect timeout and the TLS identity.</param>
-internal sealed class HelloProbe(LaneOptions options)
+internal sealed class HelloProbe(PeerConnectionOptions options)
 {
-    /// <inheritdoc cref="IMemberProbe.AskAsync"/>
-    public async ValueTask<Member?> AskAsync(HostPort address, CancellationToken cancellationToken)
+    /// <inheritdoc cref="IMemberProbe.ProbeAsync"/>
+    public async ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken)
     {
-        using var late = new CancellationTokenSource(2 * options.ConnectTimeout, options.Time);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, late.Token);
+        using var timeout = new CancellationTokenSource(2 * options.ConnectTimeout, options.Time);
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            return await AskAsync(address, limit);
+            return await ProbeAsync(address, cancellation);
         }
-        catch (Exception fault) when (fault is SocketException or IOException or AuthenticationException
-            || (fault is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        catch (Exception exception) when (exception is SocketException or IOException or AuthenticationException
+            || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             return null;
         }
     }
 
-    private async ValueTask<Member?> AskAsync(HostPort address, CancellationTokenSource limit)
+    private async ValueTask<Member?> ProbeAsync(HostPort address, CancellationTokenSource cancellation)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
-            address, options.Identity, name: null, PeerProtocols.Lane, limit.Token);
-        await stream.WriteAsync(new LaneHello(PeerHello.Unknown).ToBytes(), limit.Token);
+            address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellation.Token);
+        await stream.WriteAsync(new HelloMessage(PeerHello.Unknown).ToBytes(), cancellation.Token);
 
-        var input = new LaneInput();
-        LaneRead read = LaneRead.More;
-        LaneHello? hello = null;
-        while (read is LaneRead.More && await stream.ReadAsync(input.Free, limit.Token) is > 0 and var count)
+        var reader = new FrameReader();
+        FrameReadStatus read = FrameReadStatus.NeedMoreData;
+        HelloMessage? hello = null;
+        while (read is FrameReadStatus.NeedMoreData && await stream.ReadAsync(reader.ReceiveBuffer, cancellation.Token) is > 0 and var count)
         {
-            input.Advance(count);
-            read = input.ReadHello(out hello);
+            reader.Advance(count);
+            read = reader.ReadHello(out hello);
         }
 
-        return hello is { Peer: var peer } && Member.IsName(peer.Name)
-            ? new Member(peer.Name, address.ToString()) { Instance = peer.Instance, Protocol = peer.Newest }
+        return hello is { Peer: var peer } && Member.IsValidName(peer.Name)
+            ? new Member(peer.Name, address.ToString()) { RunId = peer.RunId, ProtocolVersion = peer.MaxVersion }
             : null;
     }
 }

@@ -10,7 +10,7 @@ namespace Pinyon.Server.Configuration.Groups;
 /// <remarks>A password may be given to the wrong word, so no problem repeats a text that may hold one.</remarks>
 internal static partial class GroupOrigin
 {
-    public const string Form = $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginTemplate.Form}";
+    public const string Form = $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
 
     private const string Connections = "connection, connection-file and connection-env";
 
@@ -21,10 +21,10 @@ internal static partial class GroupOrigin
         GroupSetting? taken = (parts[0].ToLowerInvariant(), path) switch
         {
             ("file", not null) => group with { Directory = path },
-            ("sqlite", { Length: > 0 }) => group with { Database = SqlKind.Sqlite, Connection = path },
-            ("postgres" or "postgresql", null) => group with { Database = SqlKind.Postgres },
-            ("mysql" or "mariadb", null) => group with { Database = SqlKind.MySql },
-            _ => OriginTemplate.TryParse(text) is { } origin ? group with { Origin = origin } : null,
+            ("sqlite", { Length: > 0 }) => group with { Database = DatabaseKind.Sqlite, Connection = path },
+            ("postgres" or "postgresql", null) => group with { Database = DatabaseKind.Postgres },
+            ("mysql" or "mariadb", null) => group with { Database = DatabaseKind.MySql },
+            _ => OriginUrlTemplate.TryParse(text) is { } origin ? group with { Origin = origin } : null,
         };
         if (taken is null) return Parsed<GroupSetting>.Bad($"takes {Form}, not {Quoted(text)}");
         return taken.Directory is null || Directory.Exists(path)
@@ -56,7 +56,7 @@ internal static partial class GroupOrigin
     public static IEnumerable<string> ProblemsOf(GroupSetting group)
     {
         GroupWord[] connections = [.. group.Words.Where(word => word.Option == nameof(group.Connection))];
-        bool isServer = group.Database is SqlKind.Postgres or SqlKind.MySql;
+        bool isServer = group.Database is DatabaseKind.Postgres or DatabaseKind.MySql;
         bool isKnown = group is not { Database: null, Origin: null, Directory: null };
         if (!isKnown && group.Sets(nameof(GroupOptions.Loader))) yield break;   // from has its own problem
 
@@ -69,7 +69,7 @@ internal static partial class GroupOrigin
 
         // The limits have rules of their own.
         GroupSetting plain = group with { Options = new GroupOptions { Name = group.Options.Name } };
-        if (group.Connection.Length > 0 && plain.Sql?.FindProblem() is { } problem) yield return problem;
+        if (group.Connection.Length > 0 && plain.Sql?.Validate() is { } problem) yield return problem;
     }
 
     /// <summary>A text for a problem, up to where it looks like a connection string or a URL with a user.</summary>

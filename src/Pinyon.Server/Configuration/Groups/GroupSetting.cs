@@ -12,13 +12,13 @@ internal sealed record GroupSetting(GroupOptions Options)
     public ImmutableArray<GroupWord> Words { get; init; } = [];
 
     /// <summary>Where its values are loaded from over HTTP, if they are.</summary>
-    public OriginTemplate? Origin { get; init; }
+    public OriginUrlTemplate? Origin { get; init; }
 
     /// <summary>The directory that its values are loaded from, if they are.</summary>
     public string? Directory { get; init; }
 
     /// <summary>The kind of database that its values are loaded from, if they are.</summary>
-    public SqlKind? Database { get; init; }
+    public DatabaseKind? Database { get; init; }
 
     /// <summary>The statement that selects a value.</summary>
     public string Query { get; init; } = "";
@@ -30,12 +30,12 @@ internal sealed record GroupSetting(GroupOptions Options)
     public string CheckKey { get; init; } = "0";
 
     /// <summary>All that a loader of <see cref="Database"/> needs.</summary>
-    public SqlSource? Sql =>
-        Database is { } kind ? new SqlSource(kind, Connection, Query, (int)MaxLoadBytes, Options) : null;
+    public SqlLoaderOptions? Sql =>
+        Database is { } kind ? new SqlLoaderOptions(kind, Connection, Query, (int)MaxLoadBytes, Options) : null;
 
     /// <summary>The most files and sockets that its loads have open at once.</summary>
     public int MostFiles => Options.MaxConcurrentLoads
-        * (Database is not null ? SqlSource.FilesPerLoad : Origin is null && Directory is null ? 0 : 1);
+        * (Database is not null ? SqlLoaderOptions.FileDescriptorsPerLoad : Origin is null && Directory is null ? 0 : 1);
 
     /// <summary>The connection string, or the file of SQLite. Not public: a record prints its public properties.
     /// </summary>

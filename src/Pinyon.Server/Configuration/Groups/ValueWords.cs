@@ -5,13 +5,13 @@ namespace Pinyon.Server.Configuration.Groups;
 
 /// <summary>Has rules of the library speak of the words in <c>--groups</c>, and write values as flags take them.
 /// </summary>
-internal class ValueWords : OptionWords
+internal class ValueWords : OptionFormatter
 {
-    public override string Group(string option) => GroupWords.WordOf(option);
+    public override string FormatGroupOption(string option) => GroupWords.WordOf(option);
 
-    public override string Size(long bytes) => Quantity.FormatSize(bytes);
+    public override string FormatSize(long bytes) => Quantity.FormatSize(bytes);
 
-    public override string LeastSize(long bytes) => Quantity.FormatLeastSize(bytes);
+    public override string FormatMinSize(long bytes) => Quantity.FormatLeastSize(bytes);
 
-    public override string Time(TimeSpan time) => Quantity.FormatDuration(time);
+    public override string FormatDuration(TimeSpan time) => Quantity.FormatDuration(time);
 }

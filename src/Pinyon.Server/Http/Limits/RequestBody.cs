@@ -4,7 +4,7 @@ namespace Pinyon.Server.Http.Limits;
 /// An HTTP request body that is buffered in memory. Disposing it returns its bytes to the memory budget for all request
 /// bodies.
 /// </summary>
-internal sealed class RequestBody(RequestBodies bodies) : IDisposable
+internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
 {
     private byte[] _buffer = [];
     private int _length;
@@ -12,7 +12,7 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
     /// <summary>The unused part of the buffer, into which the next received bytes are copied.</summary>
-    public Memory<byte> Free => _buffer.AsMemory(_length);
+    public Memory<byte> FreeSpace => _buffer.AsMemory(_length);
 
     public void Advance(int count) => _length += count;
 
@@ -22,14 +22,14 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
     /// </summary>
     public bool TryGrow(int size)
     {
-        if (!bodies.TryReserve(size - _buffer.Length, _buffer.Length))
+        if (!reader.TryReserve(size - _buffer.Length, _buffer.Length))
         {
             return false;
         }
 
-        int before = _buffer.Length;
+        int oldSize = _buffer.Length;
         Array.Resize(ref _buffer, size);
-        bodies.Drop(before);
+        reader.OnBufferDiscarded(oldSize);
         return true;
     }
 
@@ -38,7 +38,7 @@ internal sealed class RequestBody(RequestBodies bodies) : IDisposable
         int size = _buffer.Length;
         _buffer = [];
         _length = 0;
-        bodies.Release(size);
-        bodies.Drop(size);
+        reader.Release(size);
+        reader.OnBufferDiscarded(size);
     }
 }

@@ -4,20 +4,20 @@ using MySqlConnector;
 namespace Pinyon.Server.Loaders.Sql;
 
 /// <summary>Loads values from a MySQL or MariaDB database with a SQL query.</summary>
-internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
+internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
 {
     // The error codes that MySQL and MariaDB return when a WITH clause names fewer columns than its query returns.
-    private const int ColumnsOfMySql = 1353;
-    private const int ColumnsOfMariaDb = 4002;
+    private const int MySqlColumnCountError = 1353;
+    private const int MariaDbColumnCountError = 4002;
 
     private readonly MySqlDataSource _pool = new(new MySqlConnectionStringBuilder(source.Connection)
     {
         Pooling = true,
         MinimumPoolSize = 0,
         MaximumPoolSize = (uint)source.MaxConnections,
-        ConnectionTimeout = ConnectSeconds,
-        DefaultCommandTimeout = (uint)source.TimeoutSeconds,
-        ConnectionIdleTimeout = IdleSeconds,
+        ConnectionTimeout = ConnectTimeoutSeconds,
+        DefaultCommandTimeout = (uint)source.CommandTimeoutSeconds,
+        ConnectionIdleTimeout = IdleTimeoutSeconds,
         ConnectionReset = false,
         IgnorePrepare = false,
         GuidFormat = MySqlGuidFormat.None,
@@ -30,7 +30,7 @@ internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
 
     // Truncate the value on the server, because the driver always reads a whole row into memory. LEFT counts
     // characters, each of which can take up to four bytes.
-    protected override DbCommand CommandFor(string key) => new MySqlCommand(
+    protected override DbCommand CreateCommand(string key) => new MySqlCommand(
         $"WITH pinyon_query (v) AS {Source.Subquery} "
             + $"SELECT LEFT(v, {Source.MaxBytes + 1}) FROM pinyon_query LIMIT {MaxRows}")
     {
@@ -42,7 +42,7 @@ internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
     protected override Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) =>
         command.PrepareAsync(cancellationToken);
 
-    protected override string? RefusalOf(Exception fault) => (fault as MySqlException)?.ErrorCode switch
+    protected override string? DescribeRefusal(Exception exception) => (exception as MySqlException)?.ErrorCode switch
     {
         null or MySqlErrorCode.None => null,
         MySqlErrorCode.AccessDenied => "it refuses the user or the password",
@@ -52,6 +52,6 @@ internal sealed class MySqlLoader(SqlSource source) : SqlLoader(source)
         MySqlErrorCode code => $"it refuses the connection with error {(int)code}",
     };
 
-    protected override LoadResult? ResultOf(Exception fault) =>
-        fault is MySqlException { Number: ColumnsOfMySql or ColumnsOfMariaDb } ? ManyColumns : null;
+    protected override LoadResult? MapQueryError(Exception exception) =>
+        exception is MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError } ? TooManyColumns : null;
 }

@@ -10,11 +10,11 @@ namespace Pinyon.Server.Loaders.Sql;
 /// </summary>
 internal sealed class PostgresLoader : SqlLoader
 {
-    private const uint ByteaType = 17;
+    private const uint ByteaTypeOid = 17;
 
     private readonly NpgsqlDataSource _pool;
 
-    public PostgresLoader(SqlSource source)
+    public PostgresLoader(SqlLoaderOptions source)
         : base(source)
     {
         var builder = new NpgsqlSlimDataSourceBuilder(source.Connection);
@@ -22,9 +22,9 @@ internal sealed class PostgresLoader : SqlLoader
         settings.Pooling = true;
         settings.MinPoolSize = 0;
         settings.MaxPoolSize = source.MaxConnections;
-        settings.Timeout = ConnectSeconds;
-        settings.CommandTimeout = source.TimeoutSeconds;
-        settings.ConnectionIdleLifetime = IdleSeconds;
+        settings.Timeout = ConnectTimeoutSeconds;
+        settings.CommandTimeout = source.CommandTimeoutSeconds;
+        settings.ConnectionIdleLifetime = IdleTimeoutSeconds;
         settings.NoResetOnClose = true;
         settings.ApplicationName ??= "pinyon";
         if (settings.GssEncryptionMode == GssEncryptionMode.Prefer)
@@ -41,7 +41,7 @@ internal sealed class PostgresLoader : SqlLoader
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
         await _pool.OpenConnectionAsync(cancellationToken);
 
-    protected override DbCommand CommandFor(string key) => new NpgsqlCommand(LimitedQuery)
+    protected override DbCommand CreateCommand(string key) => new NpgsqlCommand(LimitedQuery)
     {
         AllResultTypesAreUnknown = true,
         Parameters = { new NpgsqlParameter("key", NpgsqlDbType.Unknown) { Value = key } },
@@ -52,7 +52,7 @@ internal sealed class PostgresLoader : SqlLoader
     protected override async ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
     {
         var reader = (NpgsqlDataReader)row;
-        bool isBinary = reader.GetDataTypeOID(0) == ByteaType;
+        bool isBinary = reader.GetDataTypeOID(0) == ByteaTypeOid;
         await using Stream value = await reader.GetStreamAsync(0, cancellationToken);
         if ((isBinary ? (value.Length - 2) / 2 : value.Length) > Source.MaxBytes) return TooLarge;
 
@@ -64,7 +64,7 @@ internal sealed class PostgresLoader : SqlLoader
             : QueryFailed("binary values need bytea_output = hex");
     }
 
-    protected override string? RefusalOf(Exception fault) => (fault as PostgresException)?.SqlState switch
+    protected override string? DescribeRefusal(Exception exception) => (exception as PostgresException)?.SqlState switch
     {
         null => null,
         ['2', '8', ..] => "it refuses the user or the password",
@@ -76,7 +76,7 @@ internal sealed class PostgresLoader : SqlLoader
     // A data exception (SQLSTATE class 22) in parameter $1 means that the key is not a valid value of the column's
     // type, so no row can match and the result is "not found". The error context is localized, so it is matched only by
     // "$1" and by being a single line; the context of a statement inside a function has several lines.
-    protected override LoadResult? ResultOf(Exception fault) => fault switch
+    protected override LoadResult? MapQueryError(Exception exception) => exception switch
     {
         PostgresException { SqlState: ['2', '2', ..], Where: { } where }
             when where.Contains("$1", StringComparison.Ordinal) && !where.Contains('\n') => LoadResult.NotFound,

@@ -12,7 +12,7 @@ namespace Pinyon.Server.Loaders.Sql;
 /// The base class of loaders that run a SQL query to load the value of a key. Each database driver has its own
 /// subclass.
 /// </summary>
-internal abstract class SqlLoader(SqlSource source) : IDisposable
+internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
 {
     // The query's result set determines the result of a load:
     //
@@ -23,15 +23,15 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
     // The query runs as a subquery with a row limit, because drivers read all remaining rows before they reuse a
     // connection. This also rejects statements other than SELECT. The key is always passed as a parameter.
     protected const int MaxRows = 2;
-    protected const int ConnectSeconds = 5;
-    protected const int IdleSeconds = 60;
+    protected const int ConnectTimeoutSeconds = 5;
+    protected const int IdleTimeoutSeconds = 60;
 
-    private const int MaxMessage = 300;
+    private const int MaxErrorMessageLength = 300;
 
-    protected static LoadResult ManyColumns { get; } = LoadResult.Failed(
+    protected static LoadResult TooManyColumns { get; } = LoadResult.Failed(
         "The query must return one column; join several with a JSON function of the database.");
 
-    protected SqlSource Source => source;
+    protected SqlLoaderOptions Source => source;
 
     protected LoadResult TooLarge =>
         LoadResult.Failed($"The query's value has more than {source.MaxBytes} bytes (max-value-size).");
@@ -47,7 +47,7 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
 
         // Retry on a broken connection, once for each pooled connection. The database may have closed all idle
         // connections, which is detected only when each one is used.
-        for (int broken = 0; broken <= source.MaxConnections; broken++)
+        for (int retries = 0; retries <= source.MaxConnections; retries++)
         {
             if (await TryLoadAsync(text, cancellationToken) is { } result) return result;
         }
@@ -57,7 +57,7 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
 
     protected abstract ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken);
 
-    protected abstract DbCommand CommandFor(string key);
+    protected abstract DbCommand CreateCommand(string key);
 
     protected virtual Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -65,13 +65,13 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
     /// Describes why the database refused a connection, without quoting the driver's message. Returns null if the
     /// exception does not indicate a refusal.
     /// </summary>
-    protected abstract string? RefusalOf(Exception fault);
+    protected abstract string? DescribeRefusal(Exception exception);
 
     /// <summary>
     /// Maps a driver-specific query error to a load result. Returns null if the error needs no special handling, in
     /// which case the load fails with the exception's message.
     /// </summary>
-    protected abstract LoadResult? ResultOf(Exception fault);
+    protected abstract LoadResult? MapQueryError(Exception exception);
 
     /// <summary>
     /// Reads the single, non-NULL column of the current row as the value. Returns a failed result if the value is too
@@ -86,7 +86,7 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
     }
 
     protected static LoadResult QueryFailed(string message) => LoadResult.Failed(
-        $"The query failed: {message[..Math.Min(message.Length, MaxMessage)].ReplaceLineEndings(" ").TrimEnd('.')}.");
+        $"The query failed: {message[..Math.Min(message.Length, MaxErrorMessageLength)].ReplaceLineEndings(" ").TrimEnd('.')}.");
 
     /// <summary>Opens a connection and runs the query once.</summary>
     /// <returns>The result of the load, or null if the connection broke and the load should be retried.</returns>
@@ -98,11 +98,11 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
             connection = await OpenAsync(cancellationToken);
             return await QueryAsync(connection, key, cancellationToken);
         }
-        catch (Exception fault)
+        catch (Exception exception)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (connection is null) return LoadResult.Failed($"The database cannot be opened: {ReasonOf(fault)}.");
-            return connection.State == ConnectionState.Open ? ResultOf(fault) ?? QueryFailed(fault.Message) : null;
+            if (connection is null) return LoadResult.Failed($"The database cannot be opened: {DescribeConnectionError(exception)}.");
+            return connection.State == ConnectionState.Open ? MapQueryError(exception) ?? QueryFailed(exception.Message) : null;
         }
         finally
         {
@@ -112,7 +112,7 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
 
     private async Task<LoadResult> QueryAsync(DbConnection connection, string key, CancellationToken cancellationToken)
     {
-        await using DbCommand command = CommandFor(key);
+        await using DbCommand command = CreateCommand(key);
         command.Connection = connection;
         await PrepareAsync(command, cancellationToken);
         await using DbDataReader rows = await command.ExecuteReaderAsync(
@@ -133,18 +133,18 @@ internal abstract class SqlLoader(SqlSource source) : IDisposable
         // Discard the result if the load was cancelled. An interrupted SQL function can still return a value, as
         // MySQL's SLEEP does.
         cancellationToken.ThrowIfCancellationRequested();
-        if (rows.FieldCount != 1) return ManyColumns;
+        if (rows.FieldCount != 1) return TooManyColumns;
         return count > 1 ? LoadResult.Failed("The query returned more than one row for the key.") : result;
     }
 
     // Describes why a connection could not be opened. Never includes the driver's message: it names the host, user or
     // database, and one of those contains the password if the connection string lacks a semicolon.
-    private string ReasonOf(Exception fault) => fault.GetBaseException() switch
+    private string DescribeConnectionError(Exception exception) => exception.GetBaseException() switch
     {
         SocketException socket => $"it is not reachable ({socket.SocketErrorCode})",
-        TimeoutException => $"there was no connection within {ConnectSeconds} s",
+        TimeoutException => $"there was no connection within {ConnectTimeoutSeconds} s",
         AuthenticationException => "TLS failed; check its certificate",
-        Exception cause => RefusalOf(fault)
+        Exception cause => DescribeRefusal(exception)
             ?? $"the driver gave up ({cause.GetType().Name}); check the port, the password and the TLS settings",
     };
 }

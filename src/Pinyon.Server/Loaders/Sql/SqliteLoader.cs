@@ -15,25 +15,25 @@ internal sealed class SqliteLoader : SqlLoader
     /// How long a query waits for a writer to release its lock on the database, in seconds. This wait cannot be
     /// cancelled.
     /// </summary>
-    private const int LockSeconds = 2;
+    private const int LockTimeoutSeconds = 2;
 
     /// <summary>
     /// The number of SQLite virtual machine instructions between two checks of the cancellation token.
     /// </summary>
-    private const int Instructions = 100;
+    private const int InstructionsPerCancellationCheck = 100;
 
     /// <summary>
     /// The minimum for SQLite's length limit, in bytes. The limit follows the maximum value size, but must not be too
     /// small because it also applies to the key and the schema.
     /// </summary>
-    private const int LeastLength = 1 << 20;
+    private const int MinLengthLimit = 1 << 20;
 
     private static readonly string[] Libraries = ["libsqlite3.so.0", "libsqlite3.dylib", "winsqlite3.dll"];
     private static readonly Lazy<bool> HasLibrary = new(TryLoadLibrary);
 
     private readonly string _connection;
 
-    public SqliteLoader(SqlSource source)
+    public SqliteLoader(SqlLoaderOptions source)
         : base(source)
     {
         if (!HasLibrary.Value)
@@ -59,25 +59,25 @@ internal sealed class SqliteLoader : SqlLoader
     {
         var connection = new SqliteConnection(_connection);
         await connection.OpenAsync(cancellationToken);
-        raw.sqlite3_limit(connection.Handle, raw.SQLITE_LIMIT_LENGTH, Math.Max(Source.MaxBytes, LeastLength));
+        raw.sqlite3_limit(connection.Handle, raw.SQLITE_LIMIT_LENGTH, Math.Max(Source.MaxBytes, MinLengthLimit));
 
         // Use a progress handler for cancellation. The driver ignores the token once a query is running, and
         // sqlite3_interrupt has no effect if it is called just before the query starts.
         raw.sqlite3_progress_handler(
-            connection.Handle, Instructions, _ => cancellationToken.IsCancellationRequested ? 1 : 0, null);
+            connection.Handle, InstructionsPerCancellationCheck, _ => cancellationToken.IsCancellationRequested ? 1 : 0, null);
         return connection;
     }
 
-    protected override DbCommand CommandFor(string key) => new SqliteCommand(LimitedQuery)
+    protected override DbCommand CreateCommand(string key) => new SqliteCommand(LimitedQuery)
     {
-        CommandTimeout = LockSeconds,
+        CommandTimeout = LockTimeoutSeconds,
         Parameters = { new SqliteParameter("@key", key) },
     };
 
-    protected override string RefusalOf(Exception fault) => "its file is missing or not readable";
+    protected override string DescribeRefusal(Exception exception) => "its file is missing or not readable";
 
-    protected override LoadResult? ResultOf(Exception fault) =>
-        fault is SqliteException { SqliteErrorCode: raw.SQLITE_TOOBIG } ? TooLarge : null;
+    protected override LoadResult? MapQueryError(Exception exception) =>
+        exception is SqliteException { SqliteErrorCode: raw.SQLITE_TOOBIG } ? TooLarge : null;
 
     // Load the library explicitly by its versioned name. The provider looks for libsqlite3.so, which only development
     // packages install.

@@ -19,23 +19,23 @@ internal sealed class GrantedLease
 
     private readonly Lock _lock = new();
     private ulong _number;
-    private long _end;
-    private bool _isStopped;
+    private long _expiresAt;
+    private bool _isRenewalStopped;
     private bool _isRetired;
 
     /// <summary>Creates the record for a member that has not been granted a read lease yet.</summary>
-    /// <param name="holder">The name of the member that holds the lease.</param>
+    /// <param name="holderName">The name of the member that holds the lease.</param>
     /// <param name="index">
-    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in <see cref="Mark"/>.
+    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in <see cref="HolderBit"/>.
     /// </param>
-    public GrantedLease(string holder, int index)
+    public GrantedLease(string holderName, int index)
     {
-        Holder = holder;
+        HolderName = holderName;
         Index = index;
-        Mark = 1UL << (index % 64);
+        HolderBit = 1UL << (index % 64);
     }
 
-    public string Holder { get; }
+    public string HolderName { get; }
 
     public int Index { get; }
 
@@ -43,13 +43,13 @@ internal sealed class GrantedLease
     /// The single bit that identifies this lease holder in the near-cache tracking table. With more than 64 lease
     /// holders, some share a bit, and an invalidation is sent to all that share it. That is wasteful but safe.
     /// </summary>
-    public ulong Mark { get; }
+    public ulong HolderBit { get; }
 
     /// <summary>
     /// The link over which invalidations are sent to the lease holder. It is null until the link is created, and may be
     /// closed.
     /// </summary>
-    public ILeaseHolder? Link { get; set; }
+    public ILeaseHolderLink? Link { get; set; }
 
     /// <summary>
     /// Starts or renews the read lease, so that it expires one lease duration after <paramref name="now"/>.
@@ -58,26 +58,26 @@ internal sealed class GrantedLease
     /// The monotonic time of the reply, in milliseconds. The lease holder counts from when it sent the request, so the
     /// lease expires there first.
     /// </param>
-    /// <param name="fresh">The lease number to use if a new lease starts.</param>
+    /// <param name="newNumber">The lease number to use if a new lease starts.</param>
     /// <returns>
     /// The grant. It is empty if the member has left, if its previous lease expired recently, or if a write is waiting
     /// for the lease to expire.
     /// </returns>
-    public LeaseGrant Ask(long now, ulong fresh)
+    public ReadLeaseGrant GrantOrRenew(long now, ulong newNumber)
     {
         lock (_lock)
         {
-            bool isHeld = now < _end;
+            bool isActive = now < _expiresAt;
             if (_isRetired) return default;
-            if (isHeld && _isStopped) return default;
-            bool isInCooldown = !isHeld && _number != 0 && now < _end + LeaseTimes.Bar;
+            if (isActive && _isRenewalStopped) return default;
+            bool isInCooldown = !isActive && _number != 0 && now < _expiresAt + ReadLeaseTimes.Cooldown;
             if (isInCooldown) return default;
 
-            _number = isHeld ? _number : fresh;
-            _isStopped = false;
+            _number = isActive ? _number : newNumber;
+            _isRenewalStopped = false;
             // Add 1 ms because `now` is rounded down, and the lease must not expire early on the owner.
-            _end = now + LeaseTimes.Length + 1;
-            return new LeaseGrant(_number, LeaseTimes.Length);
+            _expiresAt = now + ReadLeaseTimes.Duration + 1;
+            return new ReadLeaseGrant(_number, ReadLeaseTimes.Duration);
         }
     }
 
@@ -85,29 +85,29 @@ internal sealed class GrantedLease
     /// Returns the lease number if near-cache entries may be granted under this lease at time <paramref name="now"/>,
     /// or 0 otherwise.
     /// </summary>
-    public ulong NumberAt(long now)
+    public ulong GetGrantableNumber(long now)
     {
-        lock (_lock) return now < _end && !_isStopped && !_isRetired ? _number : 0;
+        lock (_lock) return now < _expiresAt && !_isRenewalStopped && !_isRetired ? _number : 0;
     }
 
     /// <summary>
     /// Returns true if the read lease has not expired, so the lease holder may still be serving near-cache entries.
     /// </summary>
-    public bool IsHeld(long now)
+    public bool IsActive(long now)
     {
-        lock (_lock) return now < _end;
+        lock (_lock) return now < _expiresAt;
     }
 
     /// <summary>
     /// Changes the lease number, so that the lease holder invalidates its near-cache entries when it receives the next
     /// reply. This is needed after slots migrate, because their new owners do not track those entries.
     /// </summary>
-    /// <param name="fresh">The new lease number.</param>
-    public void Renumber(ulong fresh)
+    /// <param name="newNumber">The new lease number.</param>
+    public void Renumber(ulong newNumber)
     {
         lock (_lock)
         {
-            if (_number != 0) _number = fresh;
+            if (_number != 0) _number = newNumber;
         }
     }
 
@@ -123,12 +123,12 @@ internal sealed class GrantedLease
     /// Stops renewing the read lease, because an invalidation could not be delivered to the lease holder.
     /// </summary>
     /// <returns>The monotonic time at which the lease expires, in milliseconds.</returns>
-    public long Stop()
+    public long StopRenewing()
     {
         lock (_lock)
         {
-            _isStopped = true;
-            return _end;
+            _isRenewalStopped = true;
+            return _expiresAt;
         }
     }
 }

@@ -4,19 +4,19 @@ namespace Pinyon.Cluster.Slots;
 internal enum SlotState : byte
 {
     /// <summary>The slot belongs to another member.</summary>
-    Others,
+    Remote,
 
     /// <summary>This node is the slot's current owner: it serves the slot and has all of its entries.</summary>
-    Held,
+    Serving,
 
     /// <summary>
     /// The slot is assigned to this node, but its entries have not arrived yet, and another member may still be serving
     /// it.
     /// </summary>
-    Awaited,
+    Importing,
 
     /// <summary>
     /// This node has recently migrated the slot to another member, and redirects all requests for it.
     /// </summary>
-    Given,
+    Migrated,
 }

@@ -10,7 +10,7 @@ internal sealed class SlotStates
 {
     // The slot table names each slot's assigned owner. The current owner is the member that serves the slot and has all
     // of its entries. When the two differ, the current owner sends the entries to the assigned owner and then transfers
-    // the slot (see SlotGives and SlotTakes):
+    // the slot (see SlotMigrator and SlotImporter):
     //
     //              assigned to this node                  transferred here, or no member serves it
     //   Remote ─────────────────────────► Importing ──────────────────────────────────────► Serving
@@ -30,51 +30,51 @@ internal sealed class SlotStates
     // when the slot is reassigned again, this node starts serving the slot. The entries that it has received exist
     // nowhere else, and must be migrated onward.
 
-    private readonly SlotSet _held;
-    private readonly SlotSet _awaited;
-    private readonly SlotSet _given;
+    private readonly SlotSet _serving;
+    private readonly SlotSet _importing;
+    private readonly SlotSet _migrated;
 
     /// <summary>
     /// The importing slots for which this node already has some entries, either from one of several current owners or
     /// from serving as a fallback node.
     /// </summary>
-    private readonly SlotSet _parts;
+    private readonly SlotSet _partlyImported;
 
     /// <summary>
     /// The known current owners of slots that are not served by their assigned owner. Usually empty or very short.
     /// </summary>
-    private readonly ImmutableArray<(Member Holder, SlotSet Slots)> _holders;
+    private readonly ImmutableArray<(Member Holder, SlotSet Slots)> _currentOwners;
 
     /// <summary>Creates the slot states for a node's first view.</summary>
     /// <param name="slots">The slot table.</param>
     /// <param name="self">This node's index in the slot table, or a negative number if it owns no slots.</param>
-    /// <param name="first">
-    /// The initial state of the slots assigned to this node: <see cref="SlotState.Held"/> or
-    /// <see cref="SlotState.Awaited"/>.
+    /// <param name="initialState">
+    /// The initial state of the slots assigned to this node: <see cref="SlotState.Serving"/> or
+    /// <see cref="SlotState.Importing"/>.
     /// </param>
-    public SlotStates(SlotTable slots, int self, SlotState first)
+    public SlotStates(SlotTable slots, int self, SlotState initialState)
     {
-        SlotSet own = slots.At(self, rank: 0);
-        _held = first is SlotState.Held ? own : SlotSet.Empty;
-        _awaited = first is SlotState.Awaited ? own : SlotSet.Empty;
-        _given = _parts = Spare = SlotSet.Empty;
-        _holders = [];
+        SlotSet assigned = slots.SlotsAtRank(self, rank: 0);
+        _serving = initialState is SlotState.Serving ? assigned : SlotSet.Empty;
+        _importing = initialState is SlotState.Importing ? assigned : SlotSet.Empty;
+        _migrated = _partlyImported = SpareSlots = SlotSet.Empty;
+        _currentOwners = [];
     }
 
     private SlotStates(
-        SlotSet held,
-        SlotSet awaited,
-        SlotSet given,
-        SlotSet parts,
+        SlotSet serving,
+        SlotSet importing,
+        SlotSet migrated,
+        SlotSet partlyImported,
         SlotSet spare,
-        ImmutableArray<(Member, SlotSet)> holders)
+        ImmutableArray<(Member, SlotSet)> currentOwners)
     {
-        _held = held;
-        _awaited = awaited;
-        _given = given;
-        _parts = parts & awaited;
-        _holders = holders;
-        Spare = spare - held - awaited;
+        _serving = serving;
+        _importing = importing;
+        _migrated = migrated;
+        _partlyImported = partlyImported & importing;
+        _currentOwners = currentOwners;
+        SpareSlots = spare - serving - importing;
     }
 
     /// <summary>
@@ -82,42 +82,42 @@ internal sealed class SlotStates
     /// preference list. It retains their entries temporarily, even in groups whose replica count no longer covers its
     /// rank.
     /// </summary>
-    public SlotSet Spare { get; }
+    public SlotSet SpareSlots { get; }
 
     public SlotState this[int slot]
     {
         get
         {
-            if (_held.Contains(slot)) return SlotState.Held;
-            if (_awaited.Contains(slot)) return SlotState.Awaited;
-            return _given.Contains(slot) ? SlotState.Given : SlotState.Others;
+            if (_serving.Contains(slot)) return SlotState.Serving;
+            if (_importing.Contains(slot)) return SlotState.Importing;
+            return _migrated.Contains(slot) ? SlotState.Migrated : SlotState.Remote;
         }
     }
 
     /// <summary>Returns true if this node currently serves the slot.</summary>
-    public bool IsHeld(int slot) => _held.Contains(slot);
+    public bool IsServing(int slot) => _serving.Contains(slot);
 
     /// <summary>
     /// Returns the member that is known to serve the slot in spite of the slot table, as during a migration, or null if
     /// none is known.
     /// </summary>
-    public Member? HolderOf(int slot)
+    public Member? FindCurrentOwner(int slot)
     {
-        foreach ((Member holder, SlotSet slots) in _holders)
+        foreach ((Member currentOwner, SlotSet slots) in _currentOwners)
         {
-            if (slots.Contains(slot)) return holder;
+            if (slots.Contains(slot)) return currentOwner;
         }
 
         return null;
     }
 
     /// <summary>Returns all slots that are in the given state.</summary>
-    public SlotSet In(SlotState state) => state switch
+    public SlotSet GetSlots(SlotState state) => state switch
     {
-        SlotState.Held => _held,
-        SlotState.Awaited => _awaited,
-        SlotState.Given => _given,
-        _ => SlotSet.All - _held - _awaited - _given,
+        SlotState.Serving => _serving,
+        SlotState.Importing => _importing,
+        SlotState.Migrated => _migrated,
+        _ => SlotSet.All - _serving - _importing - _migrated,
     };
 
     /// <summary>
@@ -126,47 +126,47 @@ internal sealed class SlotStates
     /// </summary>
     /// <param name="slots">The slot table of the next view.</param>
     /// <param name="self">This node's index in that table, or a negative number if it owns no slots.</param>
-    /// <param name="displaced">The slots for which this node becomes a spare replica (see <see cref="Spare"/>).</param>
-    public SlotStates Follow(SlotTable slots, int self, SlotSet displaced)
+    /// <param name="displaced">The slots for which this node becomes a spare replica (see <see cref="SpareSlots"/>).</param>
+    public SlotStates WithSlotTable(SlotTable slots, int self, SlotSet displaced)
     {
-        SlotSet own = slots.At(self, rank: 0);
-        SlotSet lost = _awaited - own;
+        SlotSet assigned = slots.SlotsAtRank(self, rank: 0);
+        SlotSet unassigned = _importing - assigned;
         return new SlotStates(
-            held: _held | (lost & _parts),
-            awaited: own - _held,
-            given: (_given - own) | (lost - _parts),
-            _parts,
-            Spare | displaced,
-            holders: []);
+            serving: _serving | (unassigned & _partlyImported),
+            importing: assigned - _serving,
+            migrated: (_migrated - assigned) | (unassigned - _partlyImported),
+            _partlyImported,
+            SpareSlots | displaced,
+            currentOwners: []);
     }
 
     /// <summary>
     /// Returns a copy that marks <paramref name="slots"/> as partly imported. After a network partition a slot can have
     /// several current owners, and only some of them have sent their entries so far.
     /// </summary>
-    public SlotStates WithPartOf(SlotSet slots) =>
-        slots.IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts | slots, Spare, _holders);
+    public SlotStates WithPartlyImported(SlotSet slots) =>
+        slots.IsEmpty ? this : new SlotStates(_serving, _importing, _migrated, _partlyImported | slots, SpareSlots, _currentOwners);
 
     /// <summary>Returns a copy in which this node is no longer a spare replica for <paramref name="slots"/>.</summary>
     public SlotStates WithoutSpare(SlotSet slots) =>
-        (slots & Spare).IsEmpty ? this : new SlotStates(_held, _awaited, _given, _parts, Spare - slots, _holders);
+        (slots & SpareSlots).IsEmpty ? this : new SlotStates(_serving, _importing, _migrated, _partlyImported, SpareSlots - slots, _currentOwners);
 
     /// <summary>Returns a copy in which <paramref name="slots"/> have the given state.</summary>
     /// <param name="slots">The slots to change.</param>
     /// <param name="state">The new state of the slots.</param>
-    /// <param name="holder">The other member that currently serves the slots, if known.</param>
-    public SlotStates With(SlotSet slots, SlotState state, Member? holder = null)
+    /// <param name="currentOwner">The other member that currently serves the slots, if known.</param>
+    public SlotStates With(SlotSet slots, SlotState state, Member? currentOwner = null)
     {
         if (slots.IsEmpty) return this;
-        IEnumerable<(Member, SlotSet)> others = _holders
+        IEnumerable<(Member, SlotSet)> others = _currentOwners
             .Select(each => (each.Holder, each.Slots - slots))
             .Where(each => !each.Item2.IsEmpty);
         return new SlotStates(
-            state is SlotState.Held ? _held | slots : _held - slots,
-            state is SlotState.Awaited ? _awaited | slots : _awaited - slots,
-            state is SlotState.Given ? _given | slots : _given - slots,
-            _parts,
-            Spare,
-            holder is null ? [.. others] : [.. others, (holder, slots)]);
+            state is SlotState.Serving ? _serving | slots : _serving - slots,
+            state is SlotState.Importing ? _importing | slots : _importing - slots,
+            state is SlotState.Migrated ? _migrated | slots : _migrated - slots,
+            _partlyImported,
+            SpareSlots,
+            currentOwner is null ? [.. others] : [.. others, (currentOwner, slots)]);
     }
 }

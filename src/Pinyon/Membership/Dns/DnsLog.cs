@@ -8,13 +8,13 @@ internal static partial class DnsLog
     [LoggerMessage(60, LogLevel.Warning,
         "The DNS name {Name} cannot be resolved: {Reason}. The member list is unchanged, and the lookup will be "
         + "retried. If this persists, check the name and the DNS server.")]
-    public static partial void Failed(ILogger logger, string name, string reason);
+    public static partial void ResolutionFailed(ILogger logger, string name, string reason);
 
     [LoggerMessage(61, LogLevel.Warning,
         "No member has replied yet at one or more addresses of the DNS name {Name}. This node starts without those "
         + "members and keeps trying. If this persists, check that their peer ports are reachable.")]
-    public static partial void Incomplete(ILogger logger, string name);
+    public static partial void JoinIncomplete(ILogger logger, string name);
 
     [LoggerMessage(62, LogLevel.Critical, "{Conflict}")]
-    public static partial void NameTaken(ILogger logger, string conflict);
+    public static partial void NameConflict(ILogger logger, string conflict);
 }

@@ -14,27 +14,27 @@ namespace Pinyon.Membership.Dns;
 /// name, so that slots are assigned to names rather than addresses. If the DNS lookup fails, the member list is
 /// unchanged.
 /// </remarks>
-internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsyncDisposable
+internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembershipProvider, IAsyncDisposable
 {
     /// <summary>
     /// The time between DNS lookups. It is fixed because .NET does not expose the TTL of a DNS record (decision 17).
     /// </summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a starting node waits for a member to reply at every resolved address.</summary>
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The time between DNS lookups while this node is joining, and the minimum time between any two lookups. It is
     /// short because other members may be starting too.
     /// </summary>
-    private static readonly TimeSpan JoinInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MinPollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
     /// The number of DNS lookups after which all known addresses are probed again, because a container can take over
     /// the address of another one.
     /// </summary>
-    private const int AskAgain = 12;
+    private const int PollsPerFullProbe = 12;
 
     private readonly Member _self;
     private readonly HostPort _name;
@@ -43,27 +43,27 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
     private readonly TimeProvider _time;
     private readonly long _start;
     private readonly ILogger _logger;
-    private readonly ListedMembers _members;
-    private readonly Dictionary<IPAddress, Member> _known = [];
-    private readonly TaskCompletionSource _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _ended = new();
-    private readonly CancellationTokenSource _nameTaken = new();
-    private readonly Task _running;
-    private volatile TaskCompletionSource _news = new();
+    private readonly DiscoveredMemberList _members;
+    private readonly Dictionary<IPAddress, Member> _membersByAddress = [];
+    private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _disposed = new();
+    private readonly CancellationTokenSource _nameConflict = new();
+    private readonly Task _pollTask;
+    private volatile TaskCompletionSource _pollRequested = new();
 
     /// <summary>Creates the provider and starts resolving the DNS name in the background.</summary>
     /// <param name="self">This node, with the address at which other members reach it.</param>
     /// <param name="name">The DNS name to resolve, and the peer port on which all members listen.</param>
     /// <param name="probe">Identifies the member at each resolved address.</param>
-    /// <param name="loggers">The logger factory for reporting failed lookups, or null to log nothing.</param>
-    /// <param name="time">The time provider, or null to use the system clock.</param>
+    /// <param name="loggerFactory">The logger factory for reporting failed lookups, or null to log nothing.</param>
+    /// <param name="timeProvider">The time provider, or null to use the system clock.</param>
     /// <exception cref="ArgumentException">
     /// The weight of <paramref name="self"/> is not 1. Other members cannot learn a weight through DNS, so they would
     /// assign the slots differently.
     /// </exception>
     public DnsMembership(
-        Member self, HostPort name, IMemberProbe probe, ILoggerFactory? loggers = null, TimeProvider? time = null)
-        : this(self, name, probe, loggers, time, System.Net.Dns.GetHostAddressesAsync)
+        Member self, HostPort name, IMemberProbe probe, ILoggerFactory? loggerFactory = null, TimeProvider? timeProvider = null)
+        : this(self, name, probe, loggerFactory, timeProvider, System.Net.Dns.GetHostAddressesAsync)
     {
     }
 
@@ -72,8 +72,8 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         Member self,
         HostPort name,
         IMemberProbe probe,
-        ILoggerFactory? loggers,
-        TimeProvider? time,
+        ILoggerFactory? loggerFactory,
+        TimeProvider? timeProvider,
         Func<string, CancellationToken, Task<IPAddress[]>> resolve)
     {
         ArgumentNullException.ThrowIfNull(self);
@@ -88,20 +88,20 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         _name = name;
         _resolve = resolve;
         _probe = probe;
-        _time = time ?? TimeProvider.System;
+        _time = timeProvider ?? TimeProvider.System;
         _start = _time.GetTimestamp();
-        _logger = new QuietLogger((loggers ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
+        _logger = new NonThrowingLogger((loggerFactory ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
         // The start time serves as the run ID, so in a name conflict the older node has the lower ID.
-        _self = self with { Instance = (ulong)_time.GetUtcNow().UtcTicks };
-        _members = new ListedMembers(_self, probe, Interval, _time);
-        _running = RunAsync();
+        _self = self with { RunId = (ulong)_time.GetUtcNow().UtcTicks };
+        _members = new DiscoveredMemberList(_self, probe, PollInterval, _time);
+        _pollTask = RunAsync();
     }
 
     /// <inheritdoc/>
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameTaken => _nameTaken.Token;
+    public CancellationToken NameConflict => _nameConflict.Token;
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -112,14 +112,14 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
     {
         try
         {
-            await _found.Task.WaitAsync(LongestJoin, _time, cancellationToken);
+            await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
         }
         catch (TimeoutException)
         {
             // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
             // now, the await throws it to this caller.
-            if (!_found.TrySetResult()) await _found.Task;
-            DnsLog.Incomplete(_logger, _name.Host);
+            if (!_joined.TrySetResult()) await _joined.Task;
+            DnsLog.JoinIncomplete(_logger, _name.Host);
         }
     }
 
@@ -130,70 +130,70 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
         return Task.CompletedTask;
     }
 
-    void IPolledMembership.LookSoon() => _news.TrySetResult();
+    void IPollingMembershipProvider.RequestPoll() => _pollRequested.TrySetResult();
 
     /// <summary>Stops the DNS lookups and the probing of members.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _ended.CancelAsync();
-        await _running;
+        await _disposed.CancelAsync();
+        await _pollTask;
         _members.Dispose();
     }
 
     private async Task RunAsync()
     {
         bool hasFailed = false;
-        for (int turn = 0; !_ended.IsCancellationRequested; turn++)
+        for (int poll = 0; !_disposed.IsCancellationRequested; poll++)
         {
-            _news = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _pollRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             try
             {
-                if (await LookAsync(asksAll: turn % AskAgain == 0)) _found.TrySetResult();
+                if (await PollAsync(probeAll: poll % PollsPerFullProbe == 0)) _joined.TrySetResult();
                 hasFailed = false;
             }
-            catch (NameTakenException conflict)
+            catch (NameConflictException conflict)
             {
-                if (!_found.TrySetException(conflict)) DnsLog.NameTaken(_logger, conflict.Message);
-                _nameTaken.Cancel();
+                if (!_joined.TrySetException(conflict)) DnsLog.NameConflict(_logger, conflict.Message);
+                _nameConflict.Cancel();
                 return;
             }
-            catch (Exception fault)
+            catch (Exception exception)
             {
-                if (_ended.IsCancellationRequested) return;
-                if (!hasFailed) DnsLog.Failed(_logger, _name.Host, fault.Message);
+                if (_disposed.IsCancellationRequested) return;
+                if (!hasFailed) DnsLog.ResolutionFailed(_logger, _name.Host, exception.Message);
                 hasFailed = true;
             }
 
-            bool isJoining = !_found.Task.IsCompleted && _time.GetElapsedTime(_start) < LongestJoin;
+            bool isJoining = !_joined.Task.IsCompleted && _time.GetElapsedTime(_start) < JoinTimeout;
             // Requests for an early poll never shorten the delay below this minimum.
-            var soonest = Task.Delay(JoinInterval, _time, _ended.Token);
-            Task usual = isJoining ? soonest : Task.Delay(Interval, _time, _ended.Token);
-            await Task.WhenAny(usual, Task.WhenAll(soonest, _news.Task));
+            var minDelay = Task.Delay(MinPollInterval, _time, _disposed.Token);
+            Task regularDelay = isJoining ? minDelay : Task.Delay(PollInterval, _time, _disposed.Token);
+            await Task.WhenAny(regularDelay, Task.WhenAll(minDelay, _pollRequested.Task));
         }
     }
 
     /// <summary>
-    /// Resolves the DNS name, probes the new addresses (or all addresses if <paramref name="asksAll"/> is set), and
+    /// Resolves the DNS name, probes the new addresses (or all addresses if <paramref name="probeAll"/> is set), and
     /// updates the member list.
     /// </summary>
     /// <returns>True if a member has been identified at every resolved address.</returns>
-    private async Task<bool> LookAsync(bool asksAll)
+    private async Task<bool> PollAsync(bool probeAll)
     {
-        IPAddress[] addresses = await _resolve(_name.Host, _ended.Token);
+        IPAddress[] addresses = await _resolve(_name.Host, _disposed.Token);
 
         // Forget the addresses that DNS no longer lists, because they may belong to another member when they reappear.
-        foreach (IPAddress gone in _known.Keys.Except(addresses)) _known.Remove(gone);
-        IPAddress[] asked = [.. addresses.Where(address => asksAll || !_known.ContainsKey(address)).Distinct()];
-        Member?[] found = await Task.WhenAll(asked.Select(AskAsync));
-        for (int i = 0; i < asked.Length; i++)
+        foreach (IPAddress gone in _membersByAddress.Keys.Except(addresses)) _membersByAddress.Remove(gone);
+        IPAddress[] toProbe = [.. addresses.Where(address => probeAll || !_membersByAddress.ContainsKey(address)).Distinct()];
+        Member?[] found = await Task.WhenAll(toProbe.Select(ProbeAsync));
+        for (int i = 0; i < toProbe.Length; i++)
         {
             if (found[i] is not { } member) continue;
-            if (_known.GetValueOrDefault(asked[i])?.Name != member.Name) await CheckOldAddressesAsync(member.Name);
-            _known[asked[i]] = member;
+            if (_membersByAddress.GetValueOrDefault(toProbe[i])?.Name != member.Name) await CheckOldAddressesAsync(member.Name);
+            _membersByAddress[toProbe[i]] = member;
         }
 
-        _members.Replace(MembersAt(addresses));
-        return addresses.All(_known.ContainsKey);
+        _members.Replace(GetMembersAt(addresses));
+        return addresses.All(_membersByAddress.ContainsKey);
     }
 
     /// <summary>
@@ -202,10 +202,10 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
     /// </summary>
     private async Task CheckOldAddressesAsync(string name)
     {
-        foreach ((IPAddress address, _) in _known.Where(known => known.Value.Name == name).ToArray())
+        foreach ((IPAddress address, _) in _membersByAddress.Where(known => known.Value.Name == name).ToArray())
         {
-            if (await AskAsync(address) is { } there) _known[address] = there;
-            else _known.Remove(address);
+            if (await ProbeAsync(address) is { } occupant) _membersByAddress[address] = occupant;
+            else _membersByAddress.Remove(address);
         }
     }
 
@@ -213,21 +213,21 @@ internal sealed class DnsMembership : IJoinedMembership, IPolledMembership, IAsy
     /// Returns the members known at the given addresses, sorted by host. The stable order prevents a member with two
     /// addresses from alternating between them.
     /// </summary>
-    private IEnumerable<Member> MembersAt(IPAddress[] addresses) => addresses
-        .Select(address => _known.GetValueOrDefault(address))
+    private IEnumerable<Member> GetMembersAt(IPAddress[] addresses) => addresses
+        .Select(address => _membersByAddress.GetValueOrDefault(address))
         .OfType<Member>()
         .OrderBy(member => member.Address.Host, StringComparer.Ordinal);
 
-    private async Task<Member?> AskAsync(IPAddress address)
+    private async Task<Member?> ProbeAsync(IPAddress address)
     {
-        Member? member = await _probe.AskAsync(new HostPort(address.ToString(), _name.Port), _ended.Token);
+        Member? member = await _probe.ProbeAsync(new HostPort(address.ToString(), _name.Port), _disposed.Token);
         if (member is null) return null;
-        if (member.Name == _self.Name && member.Instance != 0 && member.Instance < _self.Instance)
+        if (member.Name == _self.Name && member.RunId != 0 && member.RunId < _self.RunId)
         {
-            throw new NameTakenException(member);
+            throw new NameConflictException(member);
         }
 
         // Omit the run ID, because this provider does not detect a restart at the same address.
-        return member with { Instance = 0 };
+        return member with { RunId = 0 };
     }
 }

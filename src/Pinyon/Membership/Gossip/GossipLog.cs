@@ -12,29 +12,29 @@ internal static partial class GossipLog
     [LoggerMessage(30, LogLevel.Warning,
         "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Check the cluster "
         + "name, version and clock of the other nodes.")]
-    public static partial void Dropped(ILogger logger, long count, string reason);
+    public static partial void MessagesDropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
         "No member replied at the seed addresses {Seeds}: {Reason}. This node starts alone and keeps trying to join. "
         + "Until it joins, it does not see writes and removals made on other nodes.")]
-    public static partial void Alone(ILogger logger, string seeds, string reason);
+    public static partial void NoSeedReplied(ILogger logger, string seeds, string reason);
 
     [LoggerMessage(34, LogLevel.Warning,
         "The node at {Address} does not belong to cluster '{Cluster}'. This node starts alone and keeps trying to "
         + "join. Set the same --cluster on both nodes, or change --join on this node.")]
-    public static partial void Refused(ILogger logger, string address, string cluster);
+    public static partial void ClusterNameMismatch(ILogger logger, string address, string cluster);
 
     [LoggerMessage(32, LogLevel.Error, "The gossip timer failed {Count} times with an exception. Gossip continues.")]
-    public static partial void Failed(ILogger logger, long count, Exception exception);
+    public static partial void GossipFailed(ILogger logger, long count, Exception exception);
 
     [LoggerMessage(33, LogLevel.Critical, "{Conflict}")]
-    public static partial void NameTaken(ILogger logger, string conflict);
+    public static partial void NameConflict(ILogger logger, string conflict);
 
     /// <summary>Returns the probable reason why no seed replied, as a phrase for a log message.</summary>
     /// <param name="failure">
     /// The exception from sending to a seed, or null if all messages were delivered but none was answered.
     /// </param>
-    public static string Describe(Exception? failure) => failure switch
+    public static string DescribeSeedFailure(Exception? failure) => failure switch
     {
         null => "those nodes use a member list instead of gossip",
         SocketException { SocketErrorCode: SocketError.TryAgain } => "the host name does not resolve",

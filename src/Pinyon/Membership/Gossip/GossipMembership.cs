@@ -13,21 +13,21 @@ namespace Pinyon.Membership.Gossip;
 /// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
 /// creates the instance, and the peer port must pass incoming gossip messages to it.
 /// </remarks>
-internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
+internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisposable
 {
     /// <summary>How long a starting node waits for another member to reply.</summary>
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromMilliseconds(GossipTimes.Join);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromMilliseconds(GossipParameters.JoinTimeout);
 
     /// <summary>How long a leaving node continues to gossip, so that the announcement of its leave spreads.</summary>
-    private static readonly TimeSpan Farewell = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan LeaveDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
     /// How far an incarnation number may be ahead of this node's wall clock, in milliseconds (one day, as for entry
     /// versions). Without a limit, a rumor with the maximum incarnation could never be refuted.
     /// </summary>
-    private const ulong MostAhead = 86_400_000;
+    private const ulong MaxIncarnationLead = 86_400_000;
 
-    private const ConfigureAwaitOptions Quietly =
+    private const ConfigureAwaitOptions SuppressExceptions =
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
 
     private readonly GossipOptions _options;
@@ -35,24 +35,24 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly long _start;
-    private readonly ulong _incarnation;
-    private readonly Lock _stepping = new();
+    private readonly ulong _initialIncarnation;
+    private readonly Lock _lock = new();
     private readonly GossipNode _node;
     private readonly MutableMembership _members;
-    private readonly MinuteLog _drops;
-    private readonly MinuteLog _failures;
-    private readonly TaskCompletionSource _introduced = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _nameTaken = new();
-    private readonly CancellationTokenSource _ended = new();
+    private readonly ThrottledCounterLog _dropLog;
+    private readonly ThrottledCounterLog _failureLog;
+    private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _nameConflict = new();
+    private readonly CancellationTokenSource _disposed = new();
     private readonly ITimer _timer;
-    private volatile GossipMessage? _refusal;
-    private GossipFault _fault;
-    private long _dropped;
-    private Exception? _failure;
-    private Exception? _silence;
-    private long _failed;
-    private long _changes = -1;
-    private long _due;
+    private volatile GossipMessage? _foreignClusterReply;
+    private GossipError _lastDecodeError;
+    private long _droppedCount;
+    private Exception? _lastTickException;
+    private Exception? _sendFailure;
+    private long _failedTickCount;
+    private long _publishedChangeCount = -1;
+    private long _nextTickAt;
     private bool _isLeaving;
 
     /// <summary>Creates the provider and starts gossiping.</summary>
@@ -65,26 +65,26 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// </exception>
     internal GossipMembership(GossipOptions options, IGossipTransport transport, TimeProvider time, ILogger logger)
     {
-        if (GossipCodec.FaultOf(options.Self) is { } fault)
+        if (GossipCodec.Validate(options.Self) is { } error)
         {
-            throw new ArgumentException($"{options.Self.Name} cannot be a member: {fault}.", nameof(options));
+            throw new ArgumentException($"{options.Self.Name} cannot be a member: {error}.", nameof(options));
         }
 
         _options = options;
         _transport = transport;
         _time = time;
-        _logger = new QuietLogger(logger);
+        _logger = new NonThrowingLogger(logger);
         _start = time.GetTimestamp();
-        _incarnation = WallMilliseconds;
-        _drops = new MinuteLog(count => GossipLog.Dropped(_logger, count, Describe(_fault)));
+        _initialIncarnation = WallMilliseconds;
+        _dropLog = new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
         _members = new MutableMembership([options.Self]);
         _node = new GossipNode(
             options.Self,
-            _incarnation,
+            _initialIncarnation,
             options.Seeds,
-            new Random((int)options.Self.Instance),
+            new Random((int)options.Self.RunId),
             now: 0);
-        _failures = new MinuteLog(count => GossipLog.Failed(_logger, count, _failure!));
+        _failureLog = new ThrottledCounterLog(count => GossipLog.GossipFailed(_logger, count, _lastTickException!));
         _timer = time.CreateTimer(
             static gossip => ((GossipMembership)gossip!).Tick(),
             this,
@@ -97,14 +97,14 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameTaken => _nameTaken.Token;
+    public CancellationToken NameConflict => _nameConflict.Token;
 
     /// <summary>This node's gossip counters since it started.</summary>
     internal GossipStatistics Statistics
     {
         get
         {
-            lock (_stepping) return _node.Statistics with { Dropped = _dropped };
+            lock (_lock) return _node.Statistics with { Dropped = _droppedCount };
         }
     }
 
@@ -117,20 +117,20 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// join.
     /// </summary>
     /// <remarks>Call this after the peer port is open and before serving clients.</remarks>
-    /// <exception cref="NameTakenException">Another running node has this node's name.</exception>
+    /// <exception cref="NameConflictException">Another running node has this node's name.</exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         try
         {
-            await _introduced.Task.WaitAsync(LongestJoin, _time, cancellationToken);
+            await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
         }
         catch (TimeoutException)
         {
             // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
             // now, the await throws it to this caller.
-            if (!_introduced.TrySetResult()) await _introduced.Task;
-            if (_refusal is { From: var other }) GossipLog.Refused(_logger, $"{other.Address}", _options.Cluster);
-            else GossipLog.Alone(_logger, string.Join(", ", _options.Seeds), GossipLog.Describe(_silence));
+            if (!_joined.TrySetResult()) await _joined.Task;
+            if (_foreignClusterReply is { From: var other }) GossipLog.ClusterNameMismatch(_logger, $"{other.Address}", _options.ClusterName);
+            else GossipLog.NoSeedReplied(_logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
         }
     }
 
@@ -140,15 +140,15 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// </summary>
     public async Task LeaveAsync()
     {
-        lock (_stepping)
+        lock (_lock)
         {
             if (_isLeaving) return;
             _isLeaving = true;
         }
 
         Step(static (node, now) => node.Leave(now));
-        bool isHeard = Current.IndexOf(_options.Self.Name) < 0;
-        if (isHeard) await Task.Delay(Farewell, _time, _ended.Token).ConfigureAwait(Quietly);
+        bool isAnnounced = Current.IndexOf(_options.Self.Name) < 0;
+        if (isAnnounced) await Task.Delay(LeaveDelay, _time, _disposed.Token).ConfigureAwait(SuppressExceptions);
     }
 
     /// <summary>
@@ -158,7 +158,7 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _timer.DisposeAsync();
-        await _ended.CancelAsync();
+        await _disposed.CancelAsync();
     }
 
     /// <summary>
@@ -166,24 +166,24 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// </summary>
     internal void Receive(ReadOnlySpan<byte> bytes)
     {
-        GossipFault fault = GossipCodec.Read(bytes, _options.Cluster, out GossipMessage? message);
-        if (fault is GossipFault.OtherCluster)
+        GossipError error = GossipCodec.Read(bytes, _options.ClusterName, out GossipMessage? message);
+        if (error is GossipError.ClusterMismatch)
         {
-            Refuse(message!);
+            HandleForeignCluster(message!);
         }
         else if (message is not null)
         {
-            ulong last = LastCredible;
-            Rumor[] credible = [.. message.Rumors.Where(rumor => rumor.Incarnation <= last)];
-            if (credible.Length < message.Rumors.Count) fault = GossipFault.TooFarAhead;
-            Step((node, now) => node.Receive(message with { Rumors = credible }, now));
+            ulong maxIncarnation = MaxAcceptedIncarnation;
+            Rumor[] accepted = [.. message.Rumors.Where(rumor => rumor.Incarnation <= maxIncarnation)];
+            if (accepted.Length < message.Rumors.Count) error = GossipError.IncarnationTooHigh;
+            Step((node, now) => node.Receive(message with { Rumors = accepted }, now));
         }
 
-        if (fault is GossipFault.None) return;
-        lock (_stepping)
+        if (error is GossipError.None) return;
+        lock (_lock)
         {
-            _fault = fault;
-            _drops.Look(++_dropped, Now);
+            _lastDecodeError = error;
+            _dropLog.LogIfDue(++_droppedCount, Now);
         }
     }
 
@@ -192,16 +192,16 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// learns that the cluster names differ. Any other message is recorded as such a reply to this node's own join
     /// attempt.
     /// </summary>
-    private void Refuse(GossipMessage foreign)
+    private void HandleForeignCluster(GossipMessage foreign)
     {
-        if (foreign.Kind is not GossipKind.Pull)
+        if (foreign.Kind is not GossipMessageType.Pull)
         {
-            _refusal = foreign;
+            _foreignClusterReply = foreign;
             return;
         }
 
-        var reply = new GossipMessage(GossipKind.Rumors) { From = GossipPeer.Of(_options.Self) };
-        _ = SendAsync(new Outgoing(foreign.From, reply));
+        var reply = new GossipMessage(GossipMessageType.Rumors) { From = GossipPeer.FromMember(_options.Self) };
+        _ = SendAsync(new OutgoingGossip(foreign.From, reply));
     }
 
     private long Now => (long)_time.GetElapsedTime(_start).TotalMilliseconds;
@@ -212,13 +212,13 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// The highest incarnation number that this node accepts in a rumor. It is one day ahead of the wall clock, or of
     /// the start time plus the uptime if that is later, so that setting the wall clock back has no effect.
     /// </summary>
-    private ulong LastCredible => Math.Max(WallMilliseconds, _incarnation + (ulong)Now) + MostAhead;
+    private ulong MaxAcceptedIncarnation => Math.Max(WallMilliseconds, _initialIncarnation + (ulong)Now) + MaxIncarnationLead;
 
-    private static string Describe(GossipFault fault) => fault switch
+    private static string Describe(GossipError error) => error switch
     {
-        GossipFault.OtherCluster => "its sender belongs to another cluster",
-        GossipFault.OtherVersion => "its sender uses an incompatible protocol version",
-        GossipFault.TooFarAhead => "its timestamp is more than a day ahead of this node's clock",
+        GossipError.ClusterMismatch => "its sender belongs to another cluster",
+        GossipError.UnsupportedVersion => "its sender uses an incompatible protocol version",
+        GossipError.IncarnationTooHigh => "its timestamp is more than a day ahead of this node's clock",
         _ => "it was malformed",
     };
 
@@ -228,18 +228,18 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
         {
             Step(static (node, now) => node.Tick(now));
         }
-        catch (Exception fault)
+        catch (Exception error)
         {
             // Log the exception instead of rethrowing it, because an unhandled exception in a timer callback terminates
             // the process.
-            lock (_stepping)
+            lock (_lock)
             {
-                _failure = fault;
-                _failures.Look(++_failed, Now);
+                _lastTickException = error;
+                _failureLog.LogIfDue(++_failedTickCount, Now);
             }
         }
 
-        lock (_stepping) Schedule(isTick: true);
+        lock (_lock) Schedule(isTick: true);
     }
 
     /// <summary>
@@ -247,9 +247,9 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// </summary>
     private void Schedule(bool isTick)
     {
-        long wait = _node.Wait;
-        if (!isTick && Now + wait >= _due) return;
-        _due = Now + wait;
+        long wait = _node.NextTickDelay;
+        if (!isTick && Now + wait >= _nextTickAt) return;
+        _nextTickAt = Now + wait;
         _timer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
     }
 
@@ -257,20 +257,20 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// Runs one step of the gossip state machine under the lock, publishes any membership change, and sends the
     /// resulting messages.
     /// </summary>
-    private void Step(Func<GossipNode, long, IReadOnlyList<Outgoing>> step)
+    private void Step(Func<GossipNode, long, IReadOnlyList<OutgoingGossip>> step)
     {
-        if (_ended.IsCancellationRequested) return;
-        IReadOnlyList<Outgoing> messages;
-        lock (_stepping)
+        if (_disposed.IsCancellationRequested) return;
+        IReadOnlyList<OutgoingGossip> messages;
+        lock (_lock)
         {
             messages = step(_node, Now);
-            if (_node.Changes != _changes) Publish();
+            if (_node.ChangeCount != _publishedChangeCount) Publish();
             Schedule(isTick: false);
         }
 
-        foreach (Outgoing outgoing in messages) _ = SendAsync(outgoing);
-        if (_node.Rival is { } rival) Stop(rival);
-        else if (_node.HasJoined) _introduced.TrySetResult();
+        foreach (OutgoingGossip outgoing in messages) _ = SendAsync(outgoing);
+        if (_node.ConflictingMember is { } conflictingMember) ReportNameConflict(conflictingMember);
+        else if (_node.HasJoined) _joined.TrySetResult();
     }
 
     /// <summary>
@@ -279,36 +279,36 @@ internal sealed class GossipMembership : IJoinedMembership, IAsyncDisposable
     /// </summary>
     private void Publish()
     {
-        _changes = _node.Changes;
-        Member[] living = [.. _node.Members.Select(rumor => rumor.Member).Where(member => member.IsLiving)];
-        if (living.Length == 0) return;
-        var snapshot = new MembershipSnapshot(living);
+        _publishedChangeCount = _node.ChangeCount;
+        Member[] live = [.. _node.Members.Select(rumor => rumor.Member).Where(member => member.IsLive)];
+        if (live.Length == 0) return;
+        var snapshot = new MembershipSnapshot(live);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
     }
 
-    private async Task SendAsync(Outgoing outgoing)
+    private async Task SendAsync(OutgoingGossip outgoing)
     {
-        byte[] bytes = GossipCodec.Write(outgoing.Message, _options.Cluster);
+        byte[] bytes = GossipCodec.Write(outgoing.Message, _options.ClusterName);
         try
         {
-            await _transport.SendAsync(outgoing.To, bytes, outgoing.Afresh, _ended.Token);
+            await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _disposed.Token);
         }
-        catch (Exception fault)
+        catch (Exception error)
         {
             // The receiver is unreachable, and the state machine decides what follows from that. Save the most
             // informative error for the join warning: a rejection by a node explains more than a socket error or a
             // timeout.
-            if (_silence is null or SocketException or OperationCanceledException) _silence = fault;
-            Step((node, now) => node.Fail(outgoing.To, now));
+            if (_sendFailure is null or SocketException or OperationCanceledException) _sendFailure = error;
+            Step((node, now) => node.OnSendFailed(outgoing.To, now));
         }
     }
 
-    private void Stop(Member rival)
+    private void ReportNameConflict(Member conflictingMember)
     {
-        if (_nameTaken.IsCancellationRequested) return;
-        var conflict = new NameTakenException(rival);
+        if (_nameConflict.IsCancellationRequested) return;
+        var conflict = new NameConflictException(conflictingMember);
         // Cancel the token before failing the join, because the caller of JoinAsync may check the token.
-        _ = _nameTaken.CancelAsync();
-        if (!_introduced.TrySetException(conflict)) GossipLog.NameTaken(_logger, conflict.Message);
+        _ = _nameConflict.CancelAsync();
+        if (!_joined.TrySetException(conflict)) GossipLog.NameConflict(_logger, conflict.Message);
     }
 }

@@ -36,24 +36,24 @@ internal sealed class GossipNode
     //   [3] The documentation of HashiCorp's Serf, "Gossip Protocol".
 
     /// <summary>The maximum number of members that this node notifies directly when it leaves.</summary>
-    private const int Farewells = 32;
+    private const int LeaveFanout = 32;
 
     private readonly IReadOnlyList<HostPort> _seeds;
     private readonly Random _random;
     private readonly MemberTable _table = new();
     private readonly RumorQueue _rumors;
-    private readonly Outbox _outbox;
-    private readonly Prober _prober;
-    private readonly OwnRecord _own;
+    private readonly GossipOutbox _outbox;
+    private readonly FailureDetector _prober;
+    private readonly LocalMemberRecord _local;
     private bool _isAlone;
     private long? _aloneAt;
     private long _suspicions;
-    private long _last;
+    private long _lastCallAt;
     private long _time;
-    private long _nextGossip;
-    private long _nextContact;
-    private long _nextExchange;
-    private long _contactInterval = GossipTimes.FirstContact;
+    private long _nextGossipAt;
+    private long _nextReconnectAt;
+    private long _nextPushPullAt;
+    private long _reconnectInterval = GossipParameters.MinReconnectInterval;
 
     /// <summary>Creates the gossip state machine for this node.</summary>
     /// <param name="self">This node. Its run ID must be a random number that no other process uses.</param>
@@ -68,116 +68,116 @@ internal sealed class GossipNode
     {
         _seeds = [.. seeds.Where(seed => seed != self.Address)];
         _random = random;
-        _last = now;
+        _lastCallAt = now;
         _rumors = new RumorQueue(_table);
-        _outbox = new Outbox(GossipPeer.Of(self), _table, _rumors);
-        _prober = new Prober(self.Name, _table, _outbox, random);
-        _own = new OwnRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
+        _outbox = new GossipOutbox(GossipPeer.FromMember(self), _table, _rumors);
+        _prober = new FailureDetector(self.Name, _table, _outbox, random);
+        _local = new LocalMemberRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
         _isAlone = _seeds.Count == 0;
-        if (_isAlone) _own.Introduce(_time);
+        if (_isAlone) _local.Announce(_time);
     }
 
     /// <summary>The latest known state of every member, including this node, in no particular order.</summary>
-    public IEnumerable<Rumor> Members => _own.IsIntroduced
+    public IEnumerable<Rumor> Members => _local.IsAnnounced
         ? _table.All
-        : _table.All.Where(rumor => rumor.Name != _own.Rumor.Name).Append(_own.Rumor);
+        : _table.All.Where(rumor => rumor.Name != _local.Rumor.Name).Append(_local.Rumor);
 
     /// <summary>A counter that increases whenever <see cref="Members"/> changes.</summary>
-    public long Changes => _table.Changes;
+    public long ChangeCount => _table.ChangeCount;
 
     /// <summary>
     /// Whether this node has started to announce itself. It does so once another member's table has shown that its name
     /// is free, or if it has no other seed to contact.
     /// </summary>
-    public bool IsIntroduced => _own.IsIntroduced;
+    public bool IsAnnounced => _local.IsAnnounced;
 
     /// <summary>
     /// Whether this node has announced itself and either knows another live member or has no other seed. Announcing is
     /// not enough: two nodes that start at the same time exchange tables that contain neither of them.
     /// </summary>
-    public bool HasJoined => IsIntroduced && (_isAlone || _table.Living > 1);
+    public bool HasJoined => IsAnnounced && (_isAlone || _table.LiveCount > 1);
 
-    /// <inheritdoc cref="OwnRecord.Rival"/>
-    public Member? Rival => _own.Rival;
+    /// <inheritdoc cref="LocalMemberRecord.ConflictingMember"/>
+    public Member? ConflictingMember => _local.ConflictingMember;
 
     /// <summary>Whether there are rumors to spread and at least one other live member to send them to.</summary>
-    public bool HasRumors => _rumors.Count > 0 && _table.Living > 1;
+    public bool HasRumors => _rumors.Count > 0 && _table.LiveCount > 1;
 
     public GossipStatistics Statistics => new()
     {
         Suspicions = _suspicions,
-        Refutes = _own.Refutes,
+        Refutations = _local.Refutations,
         FalseDeaths = _table.FalseDeaths,
-        Changes = Changes,
-        Health = _prober.Health,
+        Changes = ChangeCount,
+        LocalHealthMultiplier = _prober.LocalHealthMultiplier,
     };
 
     /// <summary>
     /// The maximum delay until the next call of <see cref="Tick"/>, in milliseconds. It is longer while the protocol is
     /// idle.
     /// </summary>
-    public long Wait
+    public long NextTickDelay
     {
         get
         {
-            bool isIdle = IsIntroduced && !HasRumors && !_table.HasSuspects;
-            if (!isIdle || _prober.Next is not { } next) return GossipTimes.Tick;
-            return next > _time ? Math.Min(next - _time, GossipTimes.IdleTick) : GossipTimes.IdleTick;
+            bool isIdle = IsAnnounced && !HasRumors && !_table.HasSuspects;
+            if (!isIdle || _prober.NextProbeAt is not { } next) return GossipParameters.TickInterval;
+            return next > _time ? Math.Min(next - _time, GossipParameters.IdleTickInterval) : GossipParameters.IdleTickInterval;
         }
     }
 
     /// <summary>
     /// Runs the protocol's timers: probes, suspicion timeouts, gossip and reconnection. Call it again after
-    /// <see cref="Wait"/> milliseconds.
+    /// <see cref="NextTickDelay"/> milliseconds.
     /// </summary>
     /// <returns>The messages to send.</returns>
-    public IReadOnlyList<Outgoing> Tick(long now)
+    public IReadOnlyList<OutgoingGossip> Tick(long now)
     {
-        Advance(now);
-        if (Rival is not null) return [];
+        AdvanceClock(now);
+        if (ConflictingMember is not null) return [];
         if (_time >= _aloneAt)
         {
             _isAlone = true;
-            _own.Introduce(_time);
+            _local.Announce(_time);
         }
 
-        _own.Tick(_time);
-        foreach (Rumor overdue in _table.FindOverdue(_time)) Learn(overdue.As(MemberState.Dead));
+        _local.Tick(_time);
+        foreach (Rumor overdue in _table.FindExpiredSuspects(_time)) ApplyRumor(overdue.WithState(MemberState.Dead));
         if (_prober.Tick(_time) is { } suspect)
         {
             _suspicions++;
-            Learn(suspect);
+            ApplyRumor(suspect);
         }
 
-        if (_time >= _nextGossip) Gossip();
-        if (_time >= _nextContact) Contact();
-        return _outbox.Take();
+        if (_time >= _nextGossipAt) SpreadRumors();
+        if (_time >= _nextReconnectAt) Reconnect();
+        return _outbox.Drain();
     }
 
     /// <summary>Processes a gossip message from another node.</summary>
     /// <returns>The messages to send.</returns>
-    public IReadOnlyList<Outgoing> Receive(GossipMessage message, long now)
+    public IReadOnlyList<OutgoingGossip> Receive(GossipMessage message, long now)
     {
-        Advance(now);
-        if (Rival is not null) return [];
-        if (message.From.Instance == _own.Rumor.Member.Instance)
+        AdvanceClock(now);
+        if (ConflictingMember is not null) return [];
+        if (message.From.RunId == _local.Rumor.Member.RunId)
         {
-            if (_seeds.Count == 1) _aloneAt ??= _time + GossipTimes.OwnSeed;
+            if (_seeds.Count == 1) _aloneAt ??= _time + GossipParameters.SelfSeedTimeout;
             return [];
         }
 
-        bool isTable = message.Kind is GossipKind.Push or GossipKind.PushPull;
+        bool isTable = message.Kind is GossipMessageType.Push or GossipMessageType.PushPull;
 
         // Until this node has announced itself, it accepts rumors only from a member table, because only a table shows
         // whether its name is already in use.
-        if (isTable || IsIntroduced)
+        if (isTable || IsAnnounced)
         {
-            foreach (Rumor rumor in message.Rumors) Hear(rumor, isTable, message.From.Name);
+            foreach (Rumor rumor in message.Rumors) ReceiveRumor(rumor, isTable, message.From.Name);
         }
 
-        if (isTable) _own.Introduce(_time);
-        Answer(message);
-        return _outbox.Take();
+        if (isTable) _local.Announce(_time);
+        HandleMessage(message);
+        return _outbox.Drain();
     }
 
     /// <summary>
@@ -185,96 +185,96 @@ internal sealed class GossipNode
     /// probes start immediately.
     /// </summary>
     /// <returns>The messages to send.</returns>
-    public IReadOnlyList<Outgoing> Fail(GossipPeer to, long now)
+    public IReadOnlyList<OutgoingGossip> OnSendFailed(GossipPeer to, long now)
     {
-        Advance(now);
-        _prober.TakeFailure(to);
-        return _outbox.Take();
+        AdvanceClock(now);
+        _prober.OnSendFailed(to);
+        return _outbox.Drain();
     }
 
     /// <summary>Marks this node as left and announces that, so that other members do not report it as failed.</summary>
     /// <returns>The messages to send.</returns>
-    public IReadOnlyList<Outgoing> Leave(long now)
+    public IReadOnlyList<OutgoingGossip> Leave(long now)
     {
-        Advance(now);
+        AdvanceClock(now);
         // In a name conflict, announce nothing: members would apply the leave to the other node with this name.
-        if (Rival is not null) return [];
-        _own.Leave(_time);
-        if (!IsIntroduced) return [];
-        foreach (Member member in _table.Pick(Farewells, _random)) _outbox.Spread(GossipPeer.Of(member), _own.Rumor);
-        return _outbox.Take();
+        if (ConflictingMember is not null) return [];
+        _local.Leave(_time);
+        if (!IsAnnounced) return [];
+        foreach (Member member in _table.PickRandom(LeaveFanout, _random)) _outbox.SendRumor(GossipPeer.FromMember(member), _local.Rumor);
+        return _outbox.Drain();
     }
 
-    private void Answer(GossipMessage message)
+    private void HandleMessage(GossipMessage message)
     {
         switch (message.Kind)
         {
-            case GossipKind.Ping:
-                _outbox.Send(message.From, GossipKind.Ack, message.Sequence, _own.Rumor.Name);
-                Compare(message);
+            case GossipMessageType.Ping:
+                _outbox.Send(message.From, GossipMessageType.Ack, message.Sequence, _local.Rumor.Name);
+                PullTableIfDiverged(message);
                 break;
-            case GossipKind.Ack:
-                _prober.TakeAck(message);
-                _own.TakeAck(message.From);
+            case GossipMessageType.Ack:
+                _prober.OnAck(message);
+                _local.OnAck(message.From);
                 break;
-            case GossipKind.PingRequest:
-                _prober.PingFor(message, _time);
+            case GossipMessageType.PingRequest:
+                _prober.RelayPing(message, _time);
                 break;
-            case GossipKind.Nack:
-                _prober.TakeNack(message);
+            case GossipMessageType.Nack:
+                _prober.OnNack(message);
                 break;
-            case GossipKind.Pull when message.Fingerprint != _table.Fingerprint || message.Fingerprint == 0:
-                _outbox.SendTable(message.From, GossipKind.PushPull);
+            case GossipMessageType.Pull when message.TableChecksum != _table.Checksum || message.TableChecksum == 0:
+                _outbox.SendTable(message.From, GossipMessageType.PushPull);
                 break;
-            case GossipKind.PushPull:
-                _outbox.SendTable(message.From, GossipKind.Push);
+            case GossipMessageType.PushPull:
+                _outbox.SendTable(message.From, GossipMessageType.Push);
                 break;
         }
     }
 
-    private void Hear(Rumor rumor, bool isTable, string from)
+    private void ReceiveRumor(Rumor rumor, bool isTable, string from)
     {
-        if (rumor.Name == _own.Rumor.Name)
+        if (rumor.Name == _local.Rumor.Name)
         {
-            if (_own.Hear(rumor, _time)) _prober.Worsen(1);
+            if (_local.ReceiveRumor(rumor, _time)) _prober.AdjustLocalHealth(1);
             return;
         }
 
         // A member table may be out of date. Ignore its dead or departed members if they are unknown here, and treat a
         // known member that it lists as dead as only suspect.
-        if (isTable && !rumor.Member.IsLiving)
+        if (isTable && !rumor.Member.IsLive)
         {
             if (_table.Find(rumor.Name) is null) return;
-            if (rumor.State is MemberState.Dead) rumor = rumor.As(MemberState.Suspect, from);
+            if (rumor.State is MemberState.Dead) rumor = rumor.WithState(MemberState.Suspect, from);
         }
 
         // Accept a death only for a member that has been suspect here for a while; otherwise treat it as a suspicion.
         // After a network partition, the other side may still report a live member as dead.
         if (rumor.State is MemberState.Dead && !_table.MayBeDead(rumor.Name, _time))
         {
-            rumor = rumor.As(MemberState.Suspect, from);
+            rumor = rumor.WithState(MemberState.Suspect, from);
         }
 
-        Learn(rumor);
+        ApplyRumor(rumor);
     }
 
-    private void Learn(Rumor rumor)
+    private void ApplyRumor(Rumor rumor)
     {
-        bool wasLiving = _table.Find(rumor.Name)?.Member.IsLiving == true;
-        if (!_table.Learn(rumor, _time)) return;
+        bool wasLive = _table.Find(rumor.Name)?.Member.IsLive == true;
+        if (!_table.Apply(rumor, _time)) return;
         // A joining node does not spread the rumors that it receives, because the other members already know them.
-        if (IsIntroduced) _rumors.Add(rumor);
-        if (!wasLiving && rumor.Member.IsLiving) _prober.Include(rumor.Name);
+        if (IsAnnounced) _rumors.Add(rumor);
+        if (!wasLive && rumor.Member.IsLive) _prober.AddToRound(rumor.Name);
     }
 
     /// <summary>Sends the pending rumors to a few random members, and schedules the next gossip round.</summary>
-    private void Gossip()
+    private void SpreadRumors()
     {
-        _nextGossip = _time + GossipTimes.GossipInterval;
+        _nextGossipAt = _time + GossipParameters.GossipInterval;
         if (!HasRumors) return;
-        foreach (Member member in _table.Pick(GossipTimes.GossipFanout, _random, _own.Rumor.Name))
+        foreach (Member member in _table.PickRandom(GossipParameters.GossipFanout, _random, _local.Rumor.Name))
         {
-            _outbox.Send(GossipPeer.Of(member), GossipKind.Rumors);
+            _outbox.Send(GossipPeer.FromMember(member), GossipMessageType.Rumors);
         }
     }
 
@@ -282,12 +282,12 @@ internal sealed class GossipNode
     /// Requests the member table from a few dead members and from seeds that are not live members, in order to join the
     /// cluster or heal a network partition. Schedules the next attempt with backoff.
     /// </summary>
-    private void Contact()
+    private void Reconnect()
     {
-        _table.Forget(_time);
-        HashSet<HostPort> living = [.. _table.All.Where(r => r.Member.IsLiving).Select(r => r.Member.Address)];
-        GossipPeer[] seeds = [.. _seeds.Where(seed => !living.Contains(seed)).Select(seed => new GossipPeer(seed))];
-        GossipPeer[] dead = [.. _table.Dead.Select(GossipPeer.Of)];
+        _table.Prune(_time);
+        HashSet<HostPort> liveAddresses = [.. _table.All.Where(r => r.Member.IsLive).Select(r => r.Member.Address)];
+        GossipPeer[] seeds = [.. _seeds.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
+        GossipPeer[] dead = [.. _table.DeadMembers.Select(GossipPeer.FromMember)];
 
         // Contact one seed and the two most recently dead members first, because they are the most likely to be on the
         // other side of a network partition.
@@ -295,16 +295,16 @@ internal sealed class GossipNode
         GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
         _random.Shuffle(others);
         GossipPeer[] missing = [.. seeds.Take(1), .. dead.Take(2), .. others];
-        foreach (GossipPeer peer in missing.Take(GossipTimes.Contacts)) _outbox.Send(peer, GossipKind.Pull);
+        foreach (GossipPeer peer in missing.Take(GossipParameters.ReconnectFanout)) _outbox.Send(peer, GossipMessageType.Pull);
 
-        if (!HasJoined && _time < GossipTimes.Join)
+        if (!HasJoined && _time < GossipParameters.JoinTimeout)
         {
-            _nextContact = _time + GossipTimes.JoinContact;
+            _nextReconnectAt = _time + GossipParameters.JoinRetryInterval;
             return;
         }
 
-        _nextContact = _time + (long)(_contactInterval * (0.75 + (_random.NextDouble() / 2)));
-        _contactInterval = Math.Min(2 * _contactInterval, GossipTimes.ContactInterval);
+        _nextReconnectAt = _time + (long)(_reconnectInterval * (0.75 + (_random.NextDouble() / 2)));
+        _reconnectInterval = Math.Min(2 * _reconnectInterval, GossipParameters.MaxReconnectInterval);
     }
 
     /// <summary>
@@ -315,29 +315,29 @@ internal sealed class GossipNode
     /// A node that knows no other member requests the table immediately. Such a node has probably restarted and is
     /// being pinged as its previous process, so it can rejoin even if it has no reachable seed.
     /// </remarks>
-    private void Compare(GossipMessage ping)
+    private void PullTableIfDiverged(GossipMessage ping)
     {
-        bool isAlone = _table.Living <= 1;
-        bool isSettled = _time >= _nextExchange && _time >= _table.ChangedAt + GossipTimes.Settled;
-        if (ping.Fingerprint == _table.Fingerprint || !(isAlone || isSettled)) return;
-        _nextExchange = _time + (long)(GossipTimes.ExchangeInterval * Math.Log2(_table.Living + 1));
-        _outbox.Send(ping.From, GossipKind.Pull);
+        bool isAlone = _table.LiveCount <= 1;
+        bool isSettled = _time >= _nextPushPullAt && _time >= _table.ChangedAt + GossipParameters.PushPullDelay;
+        if (ping.TableChecksum == _table.Checksum || !(isAlone || isSettled)) return;
+        _nextPushPullAt = _time + (long)(GossipParameters.PushPullInterval * Math.Log2(_table.LiveCount + 1));
+        _outbox.Send(ping.From, GossipMessageType.Pull);
     }
 
     /// <summary>
     /// Advances the protocol's clock to <paramref name="now"/>. A gap longer than the probe interval means that this
     /// process was paused: it counts as a single tick, and worsens the local health score.
     /// </summary>
-    private void Advance(long now)
+    private void AdvanceClock(long now)
     {
-        long passed = Math.Max(now - _last, 0);
-        _last = now;
-        if (passed > GossipTimes.ProbeInterval)
+        long elapsed = Math.Max(now - _lastCallAt, 0);
+        _lastCallAt = now;
+        if (elapsed > GossipParameters.ProbeInterval)
         {
-            _prober.Worsen(1);
-            passed = GossipTimes.Tick;
+            _prober.AdjustLocalHealth(1);
+            elapsed = GossipParameters.TickInterval;
         }
 
-        _time += passed;
+        _time += elapsed;
     }
 }

@@ -16,5 +16,5 @@ internal sealed record GossipOptions
     /// The name of the cluster. The default is <c>pinyon</c>. Gossip from nodes with a different cluster name is
     /// ignored, even if they have the same secret.
     /// </summary>
-    public string Cluster { get; init; } = "pinyon";
+    public string ClusterName { get; init; } = "pinyon";
 }

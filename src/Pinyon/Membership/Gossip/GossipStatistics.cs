@@ -14,7 +14,7 @@ internal readonly record struct GossipStatistics
     public long Suspicions { get; init; }
 
     /// <summary>The number of times that this node refuted a rumor that it was suspect or dead.</summary>
-    public long Refutes { get; init; }
+    public long Refutations { get; init; }
 
     /// <summary>The number of times that a member that this node considered dead turned out to be alive.</summary>
     public long FalseDeaths { get; init; }
@@ -32,5 +32,5 @@ internal readonly record struct GossipStatistics
     /// The factor by which this node multiplies its probe timeouts, from 1 (healthy) to 8. It rises when this node
     /// itself appears to be slow or cut off.
     /// </summary>
-    public int Health { get; init; }
+    public int LocalHealthMultiplier { get; init; }
 }

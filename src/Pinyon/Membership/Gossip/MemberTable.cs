@@ -18,21 +18,21 @@ internal sealed class MemberTable
     public const int MaxMembers = 10_000;
 
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
-    private readonly List<Entry> _living = [];
+    private readonly List<Entry> _live = [];
     private readonly HashSet<Entry> _suspects = [];
 
     /// <summary>The number of members that are alive or suspect.</summary>
-    public int Living => _living.Count;
+    public int LiveCount => _live.Count;
 
     public bool HasSuspects => _suspects.Count > 0;
 
     /// <summary>
     /// A checksum of the names and incarnations of the live members, by which two nodes compare their tables.
     /// </summary>
-    public ulong Fingerprint { get; private set; }
+    public ulong Checksum { get; private set; }
 
     /// <summary>A counter that increases with every change to the table.</summary>
-    public long Changes { get; private set; }
+    public long ChangeCount { get; private set; }
 
     /// <summary>The time at which the checksum of the live members last changed, in milliseconds.</summary>
     public long ChangedAt { get; private set; }
@@ -45,11 +45,11 @@ internal sealed class MemberTable
     public IEnumerable<Rumor> All => _entries.Values.Select(entry => entry.Rumor);
 
     /// <summary>The members that are marked as dead, most recent death first.</summary>
-    public IEnumerable<Member> Dead =>
-        Gone.Where(entry => entry.Rumor.State is MemberState.Dead).Select(entry => entry.Rumor.Member);
+    public IEnumerable<Member> DeadMembers =>
+        InactiveEntries.Where(entry => entry.Rumor.State is MemberState.Dead).Select(entry => entry.Rumor.Member);
 
-    private IEnumerable<Entry> Gone =>
-        _entries.Values.Where(entry => entry.Place < 0).OrderByDescending(entry => entry.Since);
+    private IEnumerable<Entry> InactiveEntries =>
+        _entries.Values.Where(entry => entry.LiveIndex < 0).OrderByDescending(entry => entry.UpdatedAt);
 
     public Rumor? Find(string name) => _entries.GetValueOrDefault(name)?.Rumor;
 
@@ -58,30 +58,30 @@ internal sealed class MemberTable
     /// suspicion.
     /// </summary>
     /// <returns>True if the rumor contained new information and should be spread to other members.</returns>
-    public bool Learn(Rumor news, long now)
+    public bool Apply(Rumor rumor, long now)
     {
-        if (!_entries.TryGetValue(news.Name, out Entry? entry))
+        if (!_entries.TryGetValue(rumor.Name, out Entry? entry))
         {
             if (_entries.Count >= MaxMembers) return false;
-            entry = _entries[news.Name] = new Entry(news);
+            entry = _entries[rumor.Name] = new Entry(rumor);
         }
-        else if (!news.Beats(entry.Rumor))
+        else if (!rumor.Supersedes(entry.Rumor))
         {
-            return news.Repeats(entry.Rumor) && entry.Suspicion?.Confirm(news.Accuser) == true;
+            return rumor.IsEquivalentTo(entry.Rumor) && entry.Suspicion?.Confirm(rumor.Accuser) == true;
         }
-        else if (entry.Rumor.State is MemberState.Dead && news.State is MemberState.Alive
-            && news.Member.Instance == entry.Rumor.Member.Instance)
+        else if (entry.Rumor.State is MemberState.Dead && rumor.State is MemberState.Alive
+            && rumor.Member.RunId == entry.Rumor.Member.RunId)
         {
             FalseDeaths++;
         }
 
-        ulong before = Fingerprint;
-        Leave(entry);
-        entry.Rumor = news;
-        entry.Since = now;
-        if (news.Member.IsLiving) Enter(entry, now);
-        if (Fingerprint != before) ChangedAt = now;
-        Changes++;
+        ulong before = Checksum;
+        RemoveFromLive(entry);
+        entry.Rumor = rumor;
+        entry.UpdatedAt = now;
+        if (rumor.Member.IsLive) AddToLive(entry, now);
+        if (Checksum != before) ChangedAt = now;
+        ChangeCount++;
         return true;
     }
 
@@ -91,24 +91,24 @@ internal sealed class MemberTable
     /// </summary>
     public bool MayBeDead(string name, long now)
     {
-        if (!_entries.TryGetValue(name, out Entry? entry) || entry.Place < 0) return true;
-        return entry.Rumor.State is MemberState.Suspect && now - entry.Since >= GossipTimes.ProbeInterval;
+        if (!_entries.TryGetValue(name, out Entry? entry) || entry.LiveIndex < 0) return true;
+        return entry.Rumor.State is MemberState.Suspect && now - entry.UpdatedAt >= GossipParameters.ProbeInterval;
     }
 
     /// <summary>Returns the suspect members whose suspicion timeout has expired without a refutation.</summary>
-    public IReadOnlyList<Rumor> FindOverdue(long now) => _suspects.Count == 0
+    public IReadOnlyList<Rumor> FindExpiredSuspects(long now) => _suspects.Count == 0
         ? []
-        : [.. _suspects.Where(entry => entry.Suspicion!.IsOver(now)).Select(entry => entry.Rumor)];
+        : [.. _suspects.Where(entry => entry.Suspicion!.IsExpired(now)).Select(entry => entry.Rumor)];
 
     /// <summary>
     /// Removes the members that died or left more than a day ago. Also removes the oldest such members if they occupy
     /// more than half of the table's capacity.
     /// </summary>
-    public void Forget(long now)
+    public void Prune(long now)
     {
-        foreach ((int newer, Entry entry) in Gone.Index())
+        foreach ((int index, Entry entry) in InactiveEntries.Index())
         {
-            bool isOld = newer >= MaxMembers / 2 || now - entry.Since > GossipTimes.Remembered;
+            bool isOld = index >= MaxMembers / 2 || now - entry.UpdatedAt > GossipParameters.DeadMemberRetention;
             if (isOld) _entries.Remove(entry.Rumor.Name);
         }
     }
@@ -117,21 +117,21 @@ internal sealed class MemberTable
     /// <param name="count">The maximum number of members to return.</param>
     /// <param name="random">The random number generator.</param>
     /// <param name="except">The names of members that must not be chosen.</param>
-    public List<Member> Pick(int count, Random random, params ReadOnlySpan<string> except)
+    public List<Member> PickRandom(int count, Random random, params ReadOnlySpan<string> except)
     {
         List<Member> picked = [];
-        for (int i = 0; i < _living.Count && picked.Count < count; i++)
+        for (int i = 0; i < _live.Count && picked.Count < count; i++)
         {
             // A partial Fisher-Yates shuffle, which stops when enough members have been chosen.
-            Swap(i, random.Next(i, _living.Count));
-            Member member = _living[i].Rumor.Member;
+            Swap(i, random.Next(i, _live.Count));
+            Member member = _live[i].Rumor.Member;
             if (!except.Contains(member.Name)) picked.Add(member);
         }
 
         return picked;
     }
 
-    private static ulong HashOf(Rumor rumor)
+    private static ulong ComputeHash(Rumor rumor)
     {
         Span<byte> bytes = stackalloc byte[Encoding.UTF8.GetMaxByteCount(rumor.Name.Length) + sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, rumor.Incarnation);
@@ -139,33 +139,33 @@ internal sealed class MemberTable
         return MemberHash.Of(bytes[..(sizeof(ulong) + length)]);
     }
 
-    private void Enter(Entry entry, long now)
+    private void AddToLive(Entry entry, long now)
     {
-        entry.Place = _living.Count;
-        _living.Add(entry);
-        entry.Hash = HashOf(entry.Rumor);
-        Fingerprint ^= entry.Hash;
+        entry.LiveIndex = _live.Count;
+        _live.Add(entry);
+        entry.Hash = ComputeHash(entry.Rumor);
+        Checksum ^= entry.Hash;
         if (entry.Rumor.State is not MemberState.Suspect) return;
-        entry.Suspicion = new Suspicion(entry.Rumor.Accuser, Living, now);
+        entry.Suspicion = new Suspicion(entry.Rumor.Accuser, LiveCount, now);
         _suspects.Add(entry);
     }
 
-    private void Leave(Entry entry)
+    private void RemoveFromLive(Entry entry)
     {
         entry.Suspicion = null;
         _suspects.Remove(entry);
-        if (entry.Place < 0) return;
-        Fingerprint ^= entry.Hash;
-        Swap(entry.Place, _living.Count - 1);
-        _living.RemoveAt(_living.Count - 1);
-        entry.Place = -1;
+        if (entry.LiveIndex < 0) return;
+        Checksum ^= entry.Hash;
+        Swap(entry.LiveIndex, _live.Count - 1);
+        _live.RemoveAt(_live.Count - 1);
+        entry.LiveIndex = -1;
     }
 
     private void Swap(int one, int other)
     {
-        (_living[one], _living[other]) = (_living[other], _living[one]);
-        _living[one].Place = one;
-        _living[other].Place = other;
+        (_live[one], _live[other]) = (_live[other], _live[one]);
+        _live[one].LiveIndex = one;
+        _live[other].LiveIndex = other;
     }
 
     private sealed class Entry(Rumor rumor)
@@ -173,7 +173,7 @@ internal sealed class MemberTable
         public Rumor Rumor { get; set; } = rumor;
 
         /// <summary>The time at which the entry's current rumor was stored, in milliseconds.</summary>
-        public long Since { get; set; }
+        public long UpdatedAt { get; set; }
 
         public Suspicion? Suspicion { get; set; }
 
@@ -181,6 +181,6 @@ internal sealed class MemberTable
         public ulong Hash { get; set; }
 
         /// <summary>The entry's index in the list of live members, or -1 if the member is dead or has left.</summary>
-        public int Place { get; set; } = -1;
+        public int LiveIndex { get; set; } = -1;
     }
 }

@@ -11,51 +11,51 @@ internal sealed class RumorQueue(MemberTable table)
     /// <summary>
     /// One queue for each transmission count: the queue at index i holds the rumors that have been sent i times.
     /// </summary>
-    private readonly List<Queue<Rumor>> _sent = [new()];
-    private readonly List<(Rumor Rumor, int Sent)> _taken = [];
-    private long _added;
+    private readonly List<Queue<Rumor>> _queuesBySendCount = [new()];
+    private readonly List<(Rumor Rumor, int Sent)> _selected = [];
+    private long _addedCount;
 
-    public int Count => _sent.Sum(queue => queue.Count);
+    public int Count => _queuesBySendCount.Sum(queue => queue.Count);
 
     public void Add(Rumor rumor)
     {
-        if (++_added % MemberTable.MaxMembers == 0) DropOutdated();
-        _sent[0].Enqueue(rumor);
+        if (++_addedCount % MemberTable.MaxMembers == 0) RemoveSuperseded();
+        _queuesBySendCount[0].Enqueue(rumor);
     }
 
     /// <summary>
-    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="bytes"/> is used up,
+    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="byteBudget"/> is used up,
     /// and counts their transmission. Discards rumors that are superseded or have reached the retransmission limit.
     /// </summary>
-    public void Take(List<Rumor> rumors, int bytes)
+    public void FillMessage(List<Rumor> rumors, int byteBudget)
     {
-        int limit = GossipTimes.RetransmitMultiplier * (int)Math.Ceiling(Math.Log10(table.Living + 1));
-        for (int sent = 0; sent < _sent.Count && bytes > 0; sent++)
+        int maxSendCount = GossipParameters.RetransmitMultiplier * (int)Math.Ceiling(Math.Log10(table.LiveCount + 1));
+        for (int sendCount = 0; sendCount < _queuesBySendCount.Count && byteBudget > 0; sendCount++)
         {
-            while (bytes > 0 && _sent[sent].TryDequeue(out Rumor? rumor))
+            while (byteBudget > 0 && _queuesBySendCount[sendCount].TryDequeue(out Rumor? rumor))
             {
-                if (sent >= limit || !IsCurrent(rumor)) continue;
-                bytes -= rumor.Bytes.Length;
+                if (sendCount >= maxSendCount || !IsCurrent(rumor)) continue;
+                byteBudget -= rumor.Bytes.Length;
                 rumors.Add(rumor);
-                _taken.Add((rumor, sent + 1));
+                _selected.Add((rumor, sendCount + 1));
             }
         }
 
-        foreach ((Rumor rumor, int sent) in _taken)
+        foreach ((Rumor rumor, int sendCount) in _selected)
         {
-            if (sent == _sent.Count) _sent.Add(new());
-            _sent[sent].Enqueue(rumor);
+            if (sendCount == _queuesBySendCount.Count) _queuesBySendCount.Add(new());
+            _queuesBySendCount[sendCount].Enqueue(rumor);
         }
 
-        _taken.Clear();
+        _selected.Clear();
     }
 
-    private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.Repeats(rumor) == true;
+    private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.IsEquivalentTo(rumor) == true;
 
     // Removes superseded rumors from all queues. Without this, they would accumulate while new rumors fill every
     // message.
-    private void DropOutdated()
+    private void RemoveSuperseded()
     {
-        for (int sent = 0; sent < _sent.Count; sent++) _sent[sent] = new(_sent[sent].Where(IsCurrent));
+        for (int sendCount = 0; sendCount < _queuesBySendCount.Count; sendCount++) _queuesBySendCount[sendCount] = new(_queuesBySendCount[sendCount].Where(IsCurrent));
     }
 }

@@ -11,37 +11,37 @@ namespace Pinyon.Membership.Gossip;
 internal sealed class Suspicion
 {
     private readonly HashSet<string> _accusers;
-    private readonly int _expected;
-    private readonly long _since;
-    private readonly double _shortest;
+    private readonly int _expectedConfirmations;
+    private readonly long _startedAt;
+    private readonly double _minTimeout;
 
     /// <summary>Starts the suspicion timeout for a member.</summary>
     /// <param name="accuser">The name of the first member that could not reach the suspect.</param>
-    /// <param name="members">The number of live members, including this node and the suspect.</param>
+    /// <param name="memberCount">The number of live members, including this node and the suspect.</param>
     /// <param name="now">The current time, in milliseconds.</param>
-    public Suspicion(string accuser, int members, long now)
+    public Suspicion(string accuser, int memberCount, long now)
     {
         _accusers = new HashSet<string>(StringComparer.Ordinal) { accuser };
-        _since = now;
-        _expected = GossipTimes.SuspicionMultiplier - 2;
+        _startedAt = now;
+        _expectedConfirmations = GossipParameters.SuspicionMultiplier - 2;
         // The cluster is too small to provide that many confirmations, so expect none.
-        if (members - 2 < _expected) _expected = 0;
-        _shortest = GossipTimes.SuspicionMultiplier * Math.Max(1, Math.Log10(members)) * GossipTimes.ProbeInterval;
+        if (memberCount - 2 < _expectedConfirmations) _expectedConfirmations = 0;
+        _minTimeout = GossipParameters.SuspicionMultiplier * Math.Max(1, Math.Log10(memberCount)) * GossipParameters.ProbeInterval;
     }
 
     /// <summary>Records that another member also suspects the target, which shortens the timeout.</summary>
     /// <returns>
     /// True if the accuser is new and was counted, so the confirmation should be spread to other members.
     /// </returns>
-    public bool Confirm(string accuser) => _accusers.Count <= _expected && _accusers.Add(accuser);
+    public bool Confirm(string accuser) => _accusers.Count <= _expectedConfirmations && _accusers.Add(accuser);
 
-    public bool IsOver(long now) => now - _since >= Time();
+    public bool IsExpired(long now) => now - _startedAt >= GetTimeout();
 
-    private double Time()
+    private double GetTimeout()
     {
-        if (_expected == 0) return _shortest;
-        double longest = GossipTimes.SuspicionStretch * _shortest;
-        double confirmed = Math.Log(_accusers.Count) / Math.Log(_expected + 1);
-        return longest - (confirmed * (longest - _shortest));
+        if (_expectedConfirmations == 0) return _minTimeout;
+        double maxTimeout = GossipParameters.MaxSuspicionTimeoutMultiplier * _minTimeout;
+        double confirmedFraction = Math.Log(_accusers.Count) / Math.Log(_expectedConfirmations + 1);
+        return maxTimeout - (confirmedFraction * (maxTimeout - _minTimeout));
     }
 }

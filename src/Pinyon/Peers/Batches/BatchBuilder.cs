@@ -21,18 +21,18 @@ internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     private readonly Dictionary<TTarget, (Batch<TTarget> Batch, long Bytes)> _open = [];
     private readonly List<Batch<TTarget>> _batches = [];
 
-    public void Add(TTarget target, int place)
+    public void Add(TTarget target, int index)
     {
         ref (Batch<TTarget> Batch, long Bytes) open =
             ref CollectionsMarshal.GetValueRefOrAddDefault(_open, target, out bool isOpen);
-        if (!isOpen || open.Batch.Places.Count >= MaxItems || open.Bytes >= MaxBytes)
+        if (!isOpen || open.Batch.Indexes.Count >= MaxItems || open.Bytes >= MaxBytes)
         {
             open = (new Batch<TTarget>(target, []), 0);
             _batches.Add(open.Batch);
         }
 
-        open.Batch.Places.Add(place);
-        open.Bytes += items[place].Key.Bytes.Length + items[place].Value.Length;
+        open.Batch.Indexes.Add(index);
+        open.Bytes += items[index].Key.Bytes.Length + items[index].Value.Length;
     }
 
     /// <summary>Returns the batches, ordered by when their first item was added.</summary>

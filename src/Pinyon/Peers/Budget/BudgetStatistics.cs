@@ -13,7 +13,7 @@ internal readonly record struct BudgetStatistics
     public long Bytes { get; init; }
 
     /// <summary>The highest value that <see cref="Bytes"/> has reached.</summary>
-    public long MostBytes { get; init; }
+    public long PeakBytes { get; init; }
 
     /// <summary>The number of messages that are currently waiting for the budget.</summary>
     public long Waiting { get; init; }

@@ -14,7 +14,7 @@ internal sealed class BudgetWaiter
 
     public long Bytes { get; }
 
-    /// <summary>This waiter's node in the linked list of <see cref="BudgetLine"/>.</summary>
+    /// <summary>This waiter's node in the linked list of <see cref="BudgetQueue"/>.</summary>
     public LinkedListNode<BudgetWaiter> Node { get; }
 
     public Task Admitted => _admitted.Task;

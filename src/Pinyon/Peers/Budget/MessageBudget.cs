@@ -14,25 +14,25 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
     /// Messages up to this length in bytes do not count against the budget. The limits on requests and connections
     /// already bound their number, and they should not wait behind large messages.
     /// </summary>
-    public const int Free = 64 << 10;
+    public const int MaxUncountedBytes = 64 << 10;
 
     /// <summary>The upper bound for wait timeouts, because timers do not accept arbitrarily long durations.</summary>
-    private static readonly TimeSpan LongestWait = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
     /// <summary>How long a transfer may stall before it is aborted to free the budget for waiting messages.</summary>
-    public static readonly TimeSpan LongestStand = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
 
     // The stalled transfers, oldest first. A periodic check aborts one of them for each waiting message. Clients that
     // deliberately stop reading therefore delay others only briefly, and slow clients are tolerated as long as the
     // budget has free bytes.
-    private readonly LinkedList<BudgetShare> _standing = [];
+    private readonly LinkedList<BudgetReservation> _stalled = [];
     private readonly Lock _lock = new();
-    private readonly BudgetLine _line = new(capacity);
+    private readonly BudgetQueue _queue = new(capacity);
     private long _waited;
     private long _refused;
-    private ITimer? _check; // Runs only while messages are waiting.
+    private ITimer? _stallTimer; // Runs only while messages are waiting.
 
     public BudgetStatistics Statistics
     {
@@ -42,9 +42,9 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
             {
                 return new BudgetStatistics
                 {
-                    Bytes = _line.Taken,
-                    MostBytes = _line.Most,
-                    Waiting = _line.Waiting,
+                    Bytes = _queue.ReservedBytes,
+                    PeakBytes = _queue.PeakBytes,
+                    Waiting = _queue.Waiting,
                     Waited = _waited,
                     Refused = _refused,
                 };
@@ -55,94 +55,94 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
     /// <summary>
     /// Reserves bytes without waiting. Returns null if the bytes do not fit or other messages are already waiting.
     /// </summary>
-    public BudgetShare? TryEnter(long bytes)
+    public BudgetReservation? TryReserve(long bytes)
     {
-        if (bytes <= Free) return BudgetShare.None;
-        lock (_lock) return _line.TryTake(bytes) ? new BudgetShare(this, bytes) : null;
+        if (bytes <= MaxUncountedBytes) return BudgetReservation.None;
+        lock (_lock) return _queue.TryReserve(bytes) ? new BudgetReservation(this, bytes) : null;
     }
 
     /// <summary>Reserves bytes for a message, waiting until they fit.</summary>
     /// <param name="bytes">The length of the message.</param>
-    /// <param name="patience">The maximum time to wait.</param>
+    /// <param name="timeout">The maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The reservation, or null if the wait timed out.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled. Nothing is reserved.</exception>
-    public ValueTask<BudgetShare?> EnterAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
+    public ValueTask<BudgetReservation?> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        return TryEnter(bytes) is { } share
-            ? new ValueTask<BudgetShare?>(share)
-            : WaitAsync(bytes, patience, cancellationToken);
+        return TryReserve(bytes) is { } reservation
+            ? new ValueTask<BudgetReservation?>(reservation)
+            : WaitAsync(bytes, timeout, cancellationToken);
     }
 
-    internal void GiveBack(long bytes)
+    internal void Release(long bytes)
     {
         lock (_lock)
         {
-            _line.GiveBack(bytes);
+            _queue.Release(bytes);
             AdmitLocked();
         }
     }
 
-    internal void Add(BudgetShare share)
+    internal void AddStalled(BudgetReservation reservation)
     {
         lock (_lock)
         {
-            if (share.Place.List is not null) _standing.Remove(share.Place);
-            share.StandsSince = time.GetTimestamp();
-            _standing.AddLast(share.Place);
+            if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
+            reservation.StalledSince = time.GetTimestamp();
+            _stalled.AddLast(reservation.StalledNode);
         }
     }
 
-    internal void Remove(BudgetShare share)
+    internal void RemoveStalled(BudgetReservation reservation)
     {
         lock (_lock)
         {
-            if (share.Place.List is not null) _standing.Remove(share.Place);
+            if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
         }
     }
 
     /// <summary>
-    /// Aborts transfers that have been stalled for at least <see cref="LongestStand"/>, at most one for each waiting
+    /// Aborts transfers that have been stalled for at least <see cref="StallTimeout"/>, at most one for each waiting
     /// message.
     /// </summary>
-    private void GiveUpStanding()
+    private void AbortStalled()
     {
-        List<BudgetShare> leaving = [];
+        List<BudgetReservation> toAbort = [];
         lock (_lock)
         {
-            while (leaving.Count < _line.Waiting && _standing.First?.Value is { } longest
-                && time.GetElapsedTime(longest.StandsSince) >= LongestStand)
+            while (toAbort.Count < _queue.Waiting && _stalled.First?.Value is { } oldest
+                && time.GetElapsedTime(oldest.StalledSince) >= StallTimeout)
             {
-                _standing.RemoveFirst();
-                leaving.Add(longest);
+                _stalled.RemoveFirst();
+                toAbort.Add(oldest);
             }
 
-            if (_line.Waiting == 0)
+            if (_queue.Waiting == 0)
             {
-                _check?.Dispose();
-                _check = null;
+                _stallTimer?.Dispose();
+                _stallTimer = null;
             }
         }
 
-        foreach (BudgetShare share in leaving) share.GiveUp();
+        foreach (BudgetReservation reservation in toAbort) reservation.Abort();
     }
 
-    private async ValueTask<BudgetShare?> WaitAsync(
-        long bytes, TimeSpan patience, CancellationToken cancellationToken)
+    private async ValueTask<BudgetReservation?> WaitAsync(
+        long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var waiter = new BudgetWaiter(bytes);
-        TimeSpan limit = patience < TimeSpan.Zero || patience > LongestWait ? LongestWait : patience;
+        TimeSpan limit = timeout < TimeSpan.Zero || timeout > MaxTimeout ? MaxTimeout : timeout;
         Task admitted;
         lock (_lock)
         {
             // Try to admit the waiter immediately, because bytes may have been released since the first attempt.
-            _line.Join(waiter);
+            _queue.Enqueue(waiter);
             _waited++;
             AdmitLocked();
             admitted = waiter.Admitted.WaitAsync(limit, time, cancellationToken);
-            _check ??= time.CreateTimer(
-                static budget => ((MessageBudget)budget!).GiveUpStanding(), this, CheckInterval, CheckInterval);
+            _stallTimer ??= time.CreateTimer(
+                static budget => ((MessageBudget)budget!).AbortStalled(), this, CheckInterval, CheckInterval);
         }
 
         try
@@ -151,25 +151,25 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         }
         catch (TimeoutException)
         {
-            if (Leave(waiter, isRefused: true)) return null;
+            if (TryRemoveWaiter(waiter, timedOut: true)) return null;
         }
         catch (OperationCanceledException)
         {
-            if (!Leave(waiter, isRefused: false)) GiveBack(bytes);
+            if (!TryRemoveWaiter(waiter, timedOut: false)) Release(bytes);
             throw;
         }
 
-        return new BudgetShare(this, bytes);
+        return new BudgetReservation(this, bytes);
     }
 
     /// <summary>Removes a waiter that timed out or was cancelled from the queue.</summary>
     /// <returns>False if the waiter was admitted in the meantime, so that its bytes are already reserved.</returns>
-    private bool Leave(BudgetWaiter waiter, bool isRefused)
+    private bool TryRemoveWaiter(BudgetWaiter waiter, bool timedOut)
     {
         lock (_lock)
         {
-            if (!_line.Leave(waiter)) return false;
-            _refused += isRefused ? 1 : 0;
+            if (!_queue.Remove(waiter)) return false;
+            _refused += timedOut ? 1 : 0;
             AdmitLocked();
             return true;
         }
@@ -177,6 +177,6 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
 
     private void AdmitLocked()
     {
-        while (_line.Admit() is { } next) next.Admit();
+        while (_queue.AdmitNext() is { } next) next.Admit();
     }
 }

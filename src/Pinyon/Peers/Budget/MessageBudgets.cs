@@ -25,18 +25,18 @@ internal sealed class MessageBudgets
 
     /// <summary>Creates the budgets.</summary>
     /// <param name="bytes">
-    /// The total size of the four request and reply budgets. Each gets a quarter, and <see cref="WholeValues"/> gets an
+    /// The total size of the four request and reply budgets. Each gets a quarter, and <see cref="Reassembly"/> gets an
     /// additional quarter.
     /// </param>
     /// <param name="time">The clock for timeouts.</param>
     public MessageBudgets(long bytes, TimeProvider time)
     {
-        long each = bytes / Count;
-        RequestsSent = new MessageBudget(each, time);
-        RequestsTaken = new MessageBudget(each, time);
-        RepliesSent = new MessageBudget(each, time);
-        RepliesTaken = new MessageBudget(each, time);
-        WholeValues = new MessageBudget(each, time);
+        long bytesPerBudget = bytes / Count;
+        RequestsSent = new MessageBudget(bytesPerBudget, time);
+        RequestsReceived = new MessageBudget(bytesPerBudget, time);
+        RepliesSent = new MessageBudget(bytesPerBudget, time);
+        RepliesReceived = new MessageBudget(bytesPerBudget, time);
+        Reassembly = new MessageBudget(bytesPerBudget, time);
     }
 
     /// <summary>
@@ -53,7 +53,7 @@ internal sealed class MessageBudgets
     /// The budget for requests from other members, held from when a request's length is known until the request has
     /// been executed.
     /// </summary>
-    public MessageBudget RequestsTaken { get; }
+    public MessageBudget RequestsReceived { get; }
 
     /// <summary>
     /// The budget for replies to other members, held from before the values are copied until the reply has been sent.
@@ -64,19 +64,19 @@ internal sealed class MessageBudgets
     /// The budget for replies from other members, held from when a reply's length is known until the reply is passed to
     /// the caller.
     /// </summary>
-    public MessageBudget RepliesTaken { get; }
+    public MessageBudget RepliesReceived { get; }
 
     /// <summary>
     /// The budget for reassembling large values from other members in memory, held until the value is returned to the
     /// local caller.
     /// </summary>
-    public MessageBudget WholeValues { get; }
+    public MessageBudget Reassembly { get; }
 
     public MessageStatistics Statistics => new()
     {
         RequestsSent = RequestsSent.Statistics,
-        RequestsTaken = RequestsTaken.Statistics,
+        RequestsReceived = RequestsReceived.Statistics,
         RepliesSent = RepliesSent.Statistics,
-        RepliesTaken = RepliesTaken.Statistics,
+        RepliesReceived = RepliesReceived.Statistics,
     };
 }

@@ -13,7 +13,7 @@ internal readonly record struct MessageStatistics
     public BudgetStatistics RequestsSent { get; init; }
 
     /// <summary>The memory used by large requests that this node is receiving or executing for other members.</summary>
-    public BudgetStatistics RequestsTaken { get; init; }
+    public BudgetStatistics RequestsReceived { get; init; }
 
     /// <summary>The memory used by large replies that this node is building or sending.</summary>
     public BudgetStatistics RepliesSent { get; init; }
@@ -21,9 +21,9 @@ internal readonly record struct MessageStatistics
     /// <summary>
     /// The memory used by large replies that this node is receiving, or that its clients have not read yet.
     /// </summary>
-    public BudgetStatistics RepliesTaken { get; init; }
+    public BudgetStatistics RepliesReceived { get; init; }
 
     /// <summary>The total number of messages of all four kinds that timed out waiting for the message budget.</summary>
     public long Refused =>
-        RequestsSent.Refused + RequestsTaken.Refused + RepliesSent.Refused + RepliesTaken.Refused;
+        RequestsSent.Refused + RequestsReceived.Refused + RepliesSent.Refused + RepliesReceived.Refused;
 }

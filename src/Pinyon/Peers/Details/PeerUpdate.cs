@@ -12,9 +12,9 @@ internal sealed record PeerUpdate(PeerUpdateKind Kind, long Amount = 0) : PeerDe
     public bool ReturnsOldValue => Kind is PeerUpdateKind.GetAndSet or PeerUpdateKind.GetAndRemove;
 
     /// <summary>Whether the update changes only the entry's expiration and leaves its value unchanged.</summary>
-    public bool ChangesTimes =>
+    public bool ChangesExpiration =>
         Kind is PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist;
 
     /// <summary>Whether the update applies only to an existing entry, and does nothing if the key is missing.</summary>
-    public bool NeedsEntry => ChangesTimes || Kind is PeerUpdateKind.GetAndRemove;
+    public bool NeedsEntry => ChangesExpiration || Kind is PeerUpdateKind.GetAndRemove;
 }

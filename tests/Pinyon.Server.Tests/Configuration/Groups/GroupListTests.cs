@@ -19,7 +19,7 @@ public sealed class GroupListTests
         parsed.Value[0].Options.TimeToLive.ShouldBe(TimeSpan.FromSeconds(60));
         parsed.Value[0].Options.RefreshAfter.ShouldBe(TimeSpan.FromSeconds(30));
         parsed.Value[0].Options.Eviction.ShouldBe(EvictionPolicyKind.S3Fifo);
-        parsed.Value[0].Origin!.AddressOf("Ann/B")!.OriginalString
+        parsed.Value[0].Origin!.GetUrl("Ann/B")!.OriginalString
             .ShouldBe("https://origin.example/users/Ann%2FB?full=1");
         parsed.Value[1].Directory.ShouldBe(directory);
         parsed.Value[2].Options.TimeToIdle.ShouldBe(TimeSpan.FromMinutes(30));

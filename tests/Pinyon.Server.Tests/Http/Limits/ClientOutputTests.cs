@@ -13,7 +13,7 @@ public sealed class ClientOutputTests
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var time = new FakeTimeProvider();
         await using var connection = new Connection();
-        var output = new ClientOutput(connection, ticket: null, time);
+        var output = new WriteTimeoutPipe(connection, permit: null, time);
         ValueTask<FlushResult> write = output.WriteAsync(new byte[1 << 20], cancellation);
         time.Advance(TimeSpan.FromSeconds(59));
         connection.Input.AdvanceTo((await connection.Input.ReadAsync(cancellation)).Buffer.End);

@@ -9,7 +9,7 @@ public sealed class ConnectionQueueTests
     [Fact]
     public void Enter_BeyondTheCapacity_EndsWhoWaitedLongest()
     {
-        var queue = new ConnectionQueue(2);
+        var queue = new ClientConnectionLimiter(2);
         Enter(queue, "first");
         Enter(queue, "second");
 
@@ -17,15 +17,15 @@ public sealed class ConnectionQueueTests
 
         _ended.ShouldBe(["first"]);
         queue.Count.ShouldBe(2);
-        queue.Ended.ShouldBe(1);
+        queue.Evicted.ShouldBe(1);
         queue.Refused.ShouldBe(0);
     }
 
     [Fact]
     public void Enter_WhileTheLongestIsServed_EndsTheNext()
     {
-        var queue = new ConnectionQueue(2);
-        Enter(queue, "first")!.Serve();
+        var queue = new ClientConnectionLimiter(2);
+        Enter(queue, "first")!.MarkActive();
         Enter(queue, "second");
 
         Enter(queue, "third");
@@ -36,11 +36,11 @@ public sealed class ConnectionQueueTests
     [Fact]
     public void Wait_AfterServing_StandsAtTheEnd()
     {
-        var queue = new ConnectionQueue(2);
-        ConnectionQueue.Ticket first = Enter(queue, "first")!;
+        var queue = new ClientConnectionLimiter(2);
+        ClientConnectionLimiter.Permit first = Enter(queue, "first")!;
         Enter(queue, "second");
-        first.Serve();
-        first.Wait();
+        first.MarkActive();
+        first.MarkIdle();
 
         Enter(queue, "third");
         Enter(queue, "fourth");
@@ -51,8 +51,8 @@ public sealed class ConnectionQueueTests
     [Fact]
     public void Enter_WhileAllAreServed_IsRefused()
     {
-        var queue = new ConnectionQueue(1);
-        Enter(queue, "first")!.Serve();
+        var queue = new ClientConnectionLimiter(1);
+        Enter(queue, "first")!.MarkActive();
 
         Enter(queue, "second").ShouldBeNull();
 
@@ -64,11 +64,11 @@ public sealed class ConnectionQueueTests
     [Fact]
     public void Dispose_ByWhoeverEndsFirst_CountsOnce()
     {
-        var queue = new ConnectionQueue(1);
-        ConnectionQueue.Ticket first = Enter(queue, "first")!;
-        ConnectionQueue.Ticket second = Enter(queue, "second")!;
+        var queue = new ClientConnectionLimiter(1);
+        ClientConnectionLimiter.Permit first = Enter(queue, "first")!;
+        ClientConnectionLimiter.Permit second = Enter(queue, "second")!;
 
-        first.Wait();
+        first.MarkIdle();
         first.Dispose();
         queue.Count.ShouldBe(1);
         second.Dispose();
@@ -77,5 +77,5 @@ public sealed class ConnectionQueueTests
         queue.Count.ShouldBe(0);
     }
 
-    private ConnectionQueue.Ticket? Enter(ConnectionQueue queue, string name) => queue.Enter(() => _ended.Add(name));
+    private ClientConnectionLimiter.Permit? Enter(ClientConnectionLimiter queue, string name) => queue.TryAcquire(() => _ended.Add(name));
 }

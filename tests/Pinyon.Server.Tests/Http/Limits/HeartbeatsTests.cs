@@ -11,13 +11,13 @@ public sealed class HeartbeatsTests
     {
         const int Connections = 1_000;
         var time = new FakeTimeProvider();
-        using var heartbeats = new Heartbeats(time, NullLogger<Heartbeats>.Instance);
+        using var heartbeats = new HeartbeatScheduler(time, NullLogger<HeartbeatScheduler>.Instance);
         int[] checks = new int[Connections];
-        List<Heartbeats.Heartbeat> open = [];
+        List<HeartbeatScheduler.Heartbeat> open = [];
         for (int i = 0; i < Connections; i++)
         {
             int number = i;
-            open.Add(heartbeats.Begin());
+            open.Add(heartbeats.Register());
             open[i].OnHeartbeat(_ => checks[number]++, this);
         }
 
@@ -37,9 +37,9 @@ public sealed class HeartbeatsTests
     public void Check_ThatFails_EndsNoOther()
     {
         var time = new FakeTimeProvider();
-        using var heartbeats = new Heartbeats(time, NullLogger<Heartbeats>.Instance);
-        using Heartbeats.Heartbeat broken = heartbeats.Begin();
-        using Heartbeats.Heartbeat other = heartbeats.Begin();
+        using var heartbeats = new HeartbeatScheduler(time, NullLogger<HeartbeatScheduler>.Instance);
+        using HeartbeatScheduler.Heartbeat broken = heartbeats.Register();
+        using HeartbeatScheduler.Heartbeat other = heartbeats.Register();
         int checks = 0;
         broken.OnHeartbeat(static _ => throw new InvalidOperationException(), this);
         other.OnHeartbeat(_ => checks++, this);

@@ -17,7 +17,7 @@ public sealed class LimitedListenerTests
     public async Task Accept_ThatFails_IsTriedAgain()
     {
         Connection connection = new();
-        await using LimitedListener listener = Listener(1, () => throw new IOException("No memory."), () => connection);
+        await using LimitedConnectionListener listener = Listener(1, () => throw new IOException("No memory."), () => connection);
 
         ValueTask<ConnectionContext?> accepting = listener.AcceptAsync(Cancellation);
         accepting.IsCompleted.ShouldBeFalse();
@@ -30,7 +30,7 @@ public sealed class LimitedListenerTests
     public async Task Accept_BeyondTheLimit_ClosesAnIdleOneFirst()
     {
         Connection[] connections = [new(), new()];
-        await using LimitedListener listener = Listener(1, () => connections[0], () => connections[1]);
+        await using LimitedConnectionListener listener = Listener(1, () => connections[0], () => connections[1]);
 
         (await listener.AcceptAsync(Cancellation)).ShouldBe(connections[0]);
         (await listener.AcceptAsync(Cancellation)).ShouldBe(connections[1]);
@@ -42,9 +42,9 @@ public sealed class LimitedListenerTests
     public async Task Accept_WhileAllAreServed_ClosesTheNewOneAndGoesOn()
     {
         Connection[] connections = [new(), new(), new()];
-        await using LimitedListener listener = Listener(
+        await using LimitedConnectionListener listener = Listener(
             1, () => connections[0], () => connections[1], () => Leave(connections[0]), () => connections[2]);
-        (await listener.AcceptAsync(Cancellation))!.Features.Get<ConnectionQueue.Ticket>()!.Serve();
+        (await listener.AcceptAsync(Cancellation))!.Features.Get<ClientConnectionLimiter.Permit>()!.MarkActive();
 
         (await listener.AcceptAsync(Cancellation)).ShouldBeNull();
         (await listener.AcceptAsync(Cancellation)).ShouldBe(connections[2]);
@@ -54,12 +54,12 @@ public sealed class LimitedListenerTests
 
     private static ConnectionContext? Leave(ConnectionContext connection)
     {
-        connection.Features.Get<ConnectionQueue.Ticket>()!.Dispose();
+        connection.Features.Get<ClientConnectionLimiter.Permit>()!.Dispose();
         return null;
     }
 
-    private LimitedListener Listener(int most, params Func<ConnectionContext?>[] accepted) =>
-        new(new Script(accepted), new ConnectionQueue(most), NullLogger.Instance, _time);
+    private LimitedConnectionListener Listener(int most, params Func<ConnectionContext?>[] accepted) =>
+        new(new Script(accepted), new ClientConnectionLimiter(most), NullLogger.Instance, _time);
 
     /// <summary>What accepting brings, one after the other.</summary>
     private sealed class Script(Func<ConnectionContext?>[] accepted) : IConnectionListener

@@ -19,16 +19,16 @@ public sealed class RequestBodiesTests
     [InlineData(100_000, false)]
     public async Task Read_AWholeBody_IsEveryByteOfIt(int length, bool announced)
     {
-        var bodies = new RequestBodies(100_000, 1_000_000, TimeProvider.System);
+        var bodies = new RequestBodyReader(100_000, 1_000_000, TimeProvider.System);
         byte[] sent = [.. Enumerable.Range(0, length).Select(i => (byte)(i * 7))];
 
         using (RequestBody body = await bodies.ReadAsync(Request(sent, announced)))
         {
             body.Bytes.ToArray().ShouldBe(sent);
-            bodies.Reserved.ShouldBeInRange(length, Math.Max(4096, 2 * length));
+            bodies.ReservedBytes.ShouldBeInRange(length, Math.Max(4096, 2 * length));
         }
 
-        bodies.Reserved.ShouldBe(0);
+        bodies.ReservedBytes.ShouldBe(0);
     }
 
     [Theory]
@@ -36,19 +36,19 @@ public sealed class RequestBodiesTests
     [InlineData(false)]
     public async Task Read_BeyondTheLimit_IsRefusedAndHoldsNothing(bool announced)
     {
-        var bodies = new RequestBodies(10_000, 1_000_000, TimeProvider.System);
+        var bodies = new RequestBodyReader(10_000, 1_000_000, TimeProvider.System);
 
         BadHttpRequestException error = await Should.ThrowAsync<BadHttpRequestException>(async () =>
             await bodies.ReadAsync(Request(new byte[10_001], announced)));
 
         error.StatusCode.ShouldBe(StatusCodes.Status413PayloadTooLarge);
-        bodies.Reserved.ShouldBe(0);
+        bodies.ReservedBytes.ShouldBe(0);
     }
 
     [Fact]
     public async Task Read_WhileOthersHoldAllThereIs_IsBusyAndThenServed()
     {
-        var bodies = new RequestBodies(40_000, 50_000, TimeProvider.System);
+        var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
         RequestBody first = await bodies.ReadAsync(Request(new byte[40_000], true));
 
         BadHttpRequestException error = await Should.ThrowAsync<BadHttpRequestException>(async () =>
@@ -63,14 +63,14 @@ public sealed class RequestBodiesTests
     [Fact]
     public async Task Read_OfASmallBodyWhileLargeOnesHoldAllThereIs_IsServed()
     {
-        var bodies = new RequestBodies(40_000, 50_000, TimeProvider.System);
+        var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
         using RequestBody large = await bodies.ReadAsync(Request(new byte[40_000], true));
 
         using RequestBody first = await bodies.ReadAsync(Request(new byte[10_000], true));
         using RequestBody second = await bodies.ReadAsync(Request(new byte[16_000], false));
 
         second.Bytes.Length.ShouldBe(16_000);
-        bodies.Reserved.ShouldBeGreaterThan(50_000);
+        bodies.ReservedBytes.ShouldBeGreaterThan(50_000);
     }
 
     [Theory]
@@ -80,7 +80,7 @@ public sealed class RequestBodiesTests
     {
         const int Megabyte = 1 << 20;
         var time = new FakeTimeProvider();
-        var bodies = new RequestBodies(8 * Megabyte, 16 * Megabyte, time);
+        var bodies = new RequestBodyReader(8 * Megabyte, 16 * Megabyte, time);
         HttpContext context = Request(new byte[8 * Megabyte], announced);
         var sent = new Pipe();
         context.Request.Body = sent.Reader.AsStream();
@@ -93,7 +93,7 @@ public sealed class RequestBodiesTests
         time.Advance(TimeSpan.FromSeconds(0.2));
 
         (await Should.ThrowAsync<BadHttpRequestException>(reading)).StatusCode.ShouldBe(408);
-        bodies.Reserved.ShouldBe(0);
+        bodies.ReservedBytes.ShouldBe(0);
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class RequestBodiesTests
     {
         CancellationToken token = TestContext.Current.CancellationToken;
         var time = new LateTimers();
-        var bodies = new RequestBodies(100, 100, time);
+        var bodies = new RequestBodyReader(100, 100, time);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
         await using WebApplication app = builder.Build();
@@ -121,13 +121,13 @@ public sealed class RequestBodiesTests
     [Fact]
     public async Task Read_ToTheEnd_MarksTheConnectionAsServing()
     {
-        var queue = new ConnectionQueue(1);
+        var queue = new ClientConnectionLimiter(1);
         HttpContext context = Request(new byte[10], announced: true);
-        context.Features.Set(queue.Enter(() => { }));
+        context.Features.Set(queue.TryAcquire(() => { }));
 
-        using RequestBody body = await new RequestBodies(100, 100, TimeProvider.System).ReadAsync(context);
+        using RequestBody body = await new RequestBodyReader(100, 100, TimeProvider.System).ReadAsync(context);
 
-        queue.Enter(() => { }).ShouldBeNull();
+        queue.TryAcquire(() => { }).ShouldBeNull();
     }
 
     private static DefaultHttpContext Request(byte[] body, bool announced)

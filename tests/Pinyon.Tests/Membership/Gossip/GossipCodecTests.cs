@@ -5,10 +5,10 @@ namespace Pinyon.Tests.Membership.Gossip;
 
 public sealed class GossipCodecTests
 {
-    private static readonly GossipMessage Message = new(GossipKind.PingRequest)
+    private static readonly GossipMessage Message = new(GossipMessageType.PingRequest)
     {
         From = new GossipPeer(new HostPort("10.0.0.1", 7946), "one", 17),
-        Fingerprint = 99,
+        TableChecksum = 99,
         Sequence = 5,
         Subject = "two",
         Rumors =
@@ -16,10 +16,10 @@ public sealed class GossipCodecTests
             new Rumor(new Member("zwei", "[::1]:80", 7)
             {
                 State = MemberState.Suspect,
-                Instance = ulong.MaxValue,
-                Protocol = 3,
+                RunId = ulong.MaxValue,
+                ProtocolVersion = 3,
                 Zone = "east",
-                Doors = ImmutableSortedDictionary<string, HostPort>.Empty.Add("http", new HostPort("b.test", 8080)),
+                ClientEndpoints = ImmutableSortedDictionary<string, HostPort>.Empty.Add("http", new HostPort("b.test", 8080)),
             }, 12, "one"),
             new Rumor(new Member("drei", "c.test:1"), 0),
         ],
@@ -30,7 +30,7 @@ public sealed class GossipCodecTests
     {
         byte[] bytes = GossipCodec.Write(Message, "ours");
 
-        GossipCodec.Read(bytes, "ours", out GossipMessage? read).ShouldBe(GossipFault.None);
+        GossipCodec.Read(bytes, "ours", out GossipMessage? read).ShouldBe(GossipError.None);
 
         (read! with { Rumors = [] }).ShouldBe(Message with { Rumors = [] });
         read.Rumors.Select(rumor => rumor.Member).ShouldBe(Message.Rumors.Select(rumor => rumor.Member));
@@ -40,18 +40,18 @@ public sealed class GossipCodecTests
 
     [Fact]
     public void Read_OfAnotherCluster_SaysSo() =>
-        GossipCodec.Read(GossipCodec.Write(Message, "theirs"), "ours", out _).ShouldBe(GossipFault.OtherCluster);
+        GossipCodec.Read(GossipCodec.Write(Message, "theirs"), "ours", out _).ShouldBe(GossipError.ClusterMismatch);
 
     [Theory]
-    [InlineData(2, 3, GossipFault.OtherVersion)]
-    [InlineData(0, 0, GossipFault.OtherVersion)]
-    [InlineData(0, 2, GossipFault.None)]
+    [InlineData(2, 3, GossipError.UnsupportedVersion)]
+    [InlineData(0, 0, GossipError.UnsupportedVersion)]
+    [InlineData(0, 2, GossipError.None)]
     public void Read_OfOtherVersions_IsReadIfOneIsCommon(byte oldest, byte newest, object expected)
     {
         byte[] bytes = GossipCodec.Write(Message, "ours");
         (bytes[2], bytes[3]) = (oldest, newest);
 
-        GossipCodec.Read(bytes, "ours", out _).ShouldBe((GossipFault)expected);
+        GossipCodec.Read(bytes, "ours", out _).ShouldBe((GossipError)expected);
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class GossipCodecTests
         byte[] longer = [.. bytes, 1, 2, 3];
         longer[0] += 3;
 
-        GossipCodec.Read(longer, "ours", out GossipMessage? read).ShouldBe(GossipFault.None);
+        GossipCodec.Read(longer, "ours", out GossipMessage? read).ShouldBe(GossipError.None);
 
         read!.Subject.ShouldBe("two");
         read.Rumors.ShouldBeEmpty();
@@ -73,8 +73,8 @@ public sealed class GossipCodecTests
         byte[] bytes = GossipCodec.Write(Message, "ours");
         for (int length = 0; length < bytes.Length; length++)
         {
-            GossipFault fault = GossipCodec.Read(bytes.AsSpan(0, length), "ours", out GossipMessage? read);
-            if (fault is GossipFault.None) read!.Rumors.Count.ShouldBeLessThan(Message.Rumors.Count);
+            GossipError fault = GossipCodec.Read(bytes.AsSpan(0, length), "ours", out GossipMessage? read);
+            if (fault is GossipError.None) read!.Rumors.Count.ShouldBeLessThan(Message.Rumors.Count);
         }
     }
 
@@ -89,12 +89,12 @@ public sealed class GossipCodecTests
             byte[] bytes = i % 2 == 0 ? [.. good] : new byte[random.Next(300)];
             if (i % 2 == 1) random.NextBytes(bytes);
             else bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
-            GossipFault fault = GossipCodec.Read(bytes, "ours", out GossipMessage? read);
-            (read is null).ShouldBe(fault is not (GossipFault.None or GossipFault.OtherCluster));
-            faults += fault is GossipFault.None ? 0 : 1;
+            GossipError fault = GossipCodec.Read(bytes, "ours", out GossipMessage? read);
+            (read is null).ShouldBe(fault is not (GossipError.None or GossipError.ClusterMismatch));
+            faults += fault is GossipError.None ? 0 : 1;
         }
 
         faults.ShouldBeGreaterThan(60_000);
-        GossipCodec.Read(new byte[GossipCodec.MaxLength + 1], "ours", out _).ShouldBe(GossipFault.Damaged);
+        GossipCodec.Read(new byte[GossipCodec.MaxLength + 1], "ours", out _).ShouldBe(GossipError.Malformed);
     }
 }

@@ -122,7 +122,7 @@ public sealed class GossipFaultsTests
                     Rumor? before = _seen.GetValueOrDefault((member, rumor.Name));
                     if (before?.Incarnation > rumor.Incarnation) return $"{member}: {rumor.Name} became older";
                     if (before?.State is MemberState.Left && rumor.State is not MemberState.Left
-                        && before.Member.Instance == rumor.Member.Instance) return $"{member}: {rumor.Name} came back";
+                        && before.Member.RunId == rumor.Member.RunId) return $"{member}: {rumor.Name} came back";
                     _seen[(member, rumor.Name)] = rumor;
                 }
             }

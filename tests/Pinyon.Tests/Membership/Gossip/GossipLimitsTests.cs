@@ -9,7 +9,7 @@ public sealed class GossipLimitsTests
 {
     private static readonly GossipPeer Sender = new(new HostPort("10.0.0.2", 1), "sender", 2);
 
-    private readonly GossipNode _node = new(new Member("self", "10.0.0.1:1") { Instance = 1 }, 1, [], new Random(1), 0);
+    private readonly GossipNode _node = new(new Member("self", "10.0.0.1:1") { RunId = 1 }, 1, [], new Random(1), 0);
 
     [Fact]
     public void Receive_MoreMembersThanThereMayBe_KeepsTheFirst()
@@ -17,7 +17,7 @@ public sealed class GossipLimitsTests
         for (int i = 0; i < 110; i++)
         {
             _node.Receive(
-                new GossipMessage(GossipKind.Rumors)
+                new GossipMessage(GossipMessageType.Rumors)
                 {
                     From = Sender,
                     Rumors = [.. Enumerable.Range(i * 100, 100).Select(n => new Rumor(new Member($"n{n}", "a:1"), 1))],
@@ -37,7 +37,7 @@ public sealed class GossipLimitsTests
         for (ulong incarnation = 1; incarnation <= 3 * MemberTable.MaxMembers; incarnation++)
         {
             var rumor = new Rumor(new Member("restless", "10.0.0.3:1"), incarnation);
-            table.Learn(rumor, 0);
+            table.Apply(rumor, 0);
             queue.Add(rumor);
         }
 
@@ -48,11 +48,11 @@ public sealed class GossipLimitsTests
     public void Receive_MorePingRequestsThanCanWait_LeavesOutTheRest()
     {
         var rumor = new Rumor(new Member("subject", "10.0.0.3:1"), 1);
-        _node.Receive(new GossipMessage(GossipKind.Rumors) { From = Sender, Rumors = [rumor] }, 0);
+        _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);
 
-        Ask(Prober.MaxRelays + 10).ShouldBe(Prober.MaxRelays);
-        _node.Tick(GossipTimes.ProbeTimeout).Count(sent => sent.Message.Kind is GossipKind.Nack)
-            .ShouldBe(Prober.MaxRelays, "it says that the subject did not answer");
+        Ask(FailureDetector.MaxRelays + 10).ShouldBe(FailureDetector.MaxRelays);
+        _node.Tick(GossipParameters.ProbeTimeout).Count(sent => sent.Message.Kind is GossipMessageType.Nack)
+            .ShouldBe(FailureDetector.MaxRelays, "it says that the subject did not answer");
         Ask(10).ShouldBe(10);
     }
 
@@ -69,13 +69,13 @@ public sealed class GossipLimitsTests
         Learn(new Rumor(new Member("quiet", "10.0.0.4:1"), 1));
 
         List<string> pinged = [];
-        for (long now = 0; now < 10_000; now += GossipTimes.Tick)
+        for (long now = 0; now < 10_000; now += GossipParameters.TickInterval)
         {
-            foreach (Outgoing sent in _node.Tick(now).Where(sent => sent.Message.Kind is GossipKind.Ping))
+            foreach (OutgoingGossip sent in _node.Tick(now).Where(sent => sent.Message.Kind is GossipMessageType.Ping))
             {
                 pinged.Add(sent.To.Name);
                 _node.Receive(
-                    new GossipMessage(GossipKind.Ack)
+                    new GossipMessage(GossipMessageType.Ack)
                     {
                         From = sent.To,
                         Subject = sent.To.Name,
@@ -100,11 +100,11 @@ public sealed class GossipLimitsTests
         Member subject = new("subject", "10.0.0.3:1")
         {
             Zone = new string('x', zone),
-            Doors = Enumerable.Range(0, doors).ToImmutableSortedDictionary(
+            ClientEndpoints = Enumerable.Range(0, doors).ToImmutableSortedDictionary(
                 i => new string((char)('a' + i), door), _ => Sender.Address),
         };
 
-        Read(new Rumor(subject, 1, new string('x', accuser))).ShouldBe(GossipFault.Damaged);
+        Read(new Rumor(subject, 1, new string('x', accuser))).ShouldBe(GossipError.Malformed);
     }
 
     [Fact]
@@ -114,24 +114,24 @@ public sealed class GossipLimitsTests
         byte[] bytes = Write(new Rumor(new Member("subject", "10.0.0.3:1") { Zone = "east" }, 1));
         bytes.AsSpan(bytes.AsSpan().IndexOf("east"u8), 4).Fill(0xFF);
 
-        GossipCodec.Read(bytes, "test", out _).ShouldBe(GossipFault.Damaged);
+        GossipCodec.Read(bytes, "test", out _).ShouldBe(GossipError.Malformed);
     }
 
     private static byte[] Write(Rumor rumor) =>
-        GossipCodec.Write(new GossipMessage(GossipKind.Rumors) { From = Sender, Rumors = [rumor] }, "test");
+        GossipCodec.Write(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, "test");
 
-    private static GossipFault Read(Rumor rumor) => GossipCodec.Read(Write(rumor), "test", out _);
+    private static GossipError Read(Rumor rumor) => GossipCodec.Read(Write(rumor), "test", out _);
 
     private void Learn(Rumor rumor) =>
-        _node.Receive(new GossipMessage(GossipKind.Rumors) { From = Sender, Rumors = [rumor] }, 0);
+        _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);
 
     private int Ask(int count) => Enumerable.Range(1, count).Sum(sequence =>
         _node.Receive(
-            new GossipMessage(GossipKind.PingRequest)
+            new GossipMessage(GossipMessageType.PingRequest)
             {
                 From = Sender,
                 Subject = "subject",
                 Sequence = (uint)sequence,
             },
-            0).Count(sent => sent.Message.Kind is GossipKind.Ping));
+            0).Count(sent => sent.Message.Kind is GossipMessageType.Ping));
 }

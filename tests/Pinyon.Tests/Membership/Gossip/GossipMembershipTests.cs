@@ -19,21 +19,21 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     private Exception? _fault;
 
     Task IGossipTransport.SendAsync(
-        GossipPeer to, ReadOnlyMemory<byte> message, bool afresh, CancellationToken cancellationToken)
+        GossipPeer to, ReadOnlyMemory<byte> message, bool useNewConnection, CancellationToken cancellationToken)
     {
         if (_fault is not null) return Task.FromException(_fault);
         if (!_isCut) _nodes.GetValueOrDefault(to.Address)?.Receive(message.Span);
         return Task.CompletedTask;
     }
 
-    protected override async Task<IMembership> StartAsync(params Member[] members)
+    protected override async Task<IMembershipProvider> StartAsync(params Member[] members)
     {
         GossipMembership source = Start(A);
         await TryChangeAsync(source, members);
         return source;
     }
 
-    protected override async Task<bool> TryChangeAsync(IMembership source, params Member[] members)
+    protected override async Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members)
     {
         string[] names = [.. members.Select(member => member.Name)];
         foreach (Member gone in source.Current.Members.Where(known => !names.Contains(known.Name)))
@@ -59,9 +59,9 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         return true;
     }
 
-    protected override IMembership StartUnanswered() => Start(A, B.Address);
+    protected override IMembershipProvider StartUnanswered() => Start(A, B.Address);
 
-    protected override Task<bool> TryFailAsync(IMembership source)
+    protected override Task<bool> TryFailAsync(IMembershipProvider source)
     {
         _isCut = true;
         Pass(TimeSpan.FromSeconds(3));   // longer than a ping and all that helps it
@@ -75,7 +75,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
     private GossipMembership Start(Member self, TimeProvider time, params HostPort[] seeds)
     {
-        var options = new GossipOptions { Self = self with { Instance = self.Name[0] }, Seeds = seeds };
+        var options = new GossipOptions { Self = self with { RunId = self.Name[0] }, Seeds = seeds };
         return _nodes[self.Address] = new GossipMembership(options, this, time, NullLogger.Instance);
     }
 
@@ -93,7 +93,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     public async Task Join_WithoutAnAnswer_SaysWhy(Exception? fault, string reason)
     {
         var log = new RecordedLog();
-        var options = new GossipOptions { Self = A with { Instance = 1 }, Seeds = [B.Address] };
+        var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [B.Address] };
         _fault = fault;
         await using var source = new GossipMembership(options, this, _time, log);
 
@@ -109,17 +109,17 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     {
         var log = new RecordedLog();
         var other = new GossipPeer(B.Address, B.Name, 99);
-        var options = new GossipOptions { Self = A with { Instance = 1 }, Seeds = [other.Address] };
+        var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [other.Address] };
         await using var source = new GossipMembership(options, this, _time, log);
         Task join = source.JoinAsync(Cancellation);
         Pass(TimeSpan.FromSeconds(5));
         await join;
 
-        var rival = new Member(A.Name, "rival.test:1") { Instance = 7 };
-        Receive(source, new GossipMessage(GossipKind.PushPull) { From = other, Rumors = [new Rumor(rival, 1)] });
-        Receive(source, new GossipMessage(GossipKind.Ack) { From = GossipPeer.Of(rival), Subject = A.Name });
+        var rival = new Member(A.Name, "rival.test:1") { RunId = 7 };
+        Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(rival, 1)] });
+        Receive(source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(rival), Subject = A.Name });
 
-        source.NameTaken.IsCancellationRequested.ShouldBeTrue();
+        source.NameConflict.IsCancellationRequested.ShouldBeTrue();
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
     }
 
@@ -128,7 +128,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     {
         var log = new RecordedLog();
         await using GossipMembership a = Start(A);
-        var options = new GossipOptions { Self = B with { Instance = 2 }, Seeds = [A.Address], Cluster = "other" };
+        var options = new GossipOptions { Self = B with { RunId = 2 }, Seeds = [A.Address], ClusterName = "other" };
         await using GossipMembership b = _nodes[B.Address] = new(options, this, _time, log);
 
         Task join = b.JoinAsync(Cancellation);
@@ -148,9 +148,9 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         await using GossipMembership b = Start(B, A.Address);
         Pass(TimeSpan.FromSeconds(3));
         ulong incarnation = Math.Min((ulong)_time.GetUtcNow().ToUnixTimeMilliseconds() + (ulong)ahead, long.MaxValue);
-        var rumor = new Rumor(A with { Instance = A.Name[0], State = MemberState.Suspect }, incarnation, "liar");
+        var rumor = new Rumor(A with { RunId = A.Name[0], State = MemberState.Suspect }, incarnation, "liar");
 
-        Receive(b, new GossipMessage(GossipKind.Rumors) { From = new(B.Address, "liar", 99), Rumors = [rumor] });
+        Receive(b, new GossipMessage(GossipMessageType.Rumors) { From = new(B.Address, "liar", 99), Rumors = [rumor] });
 
         Pass(TimeSpan.FromMinutes(1));
         b.Current.Members.Select(member => member.State).ShouldBe([MemberState.Alive, MemberState.Alive]);
@@ -161,7 +161,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     {
         var clock = new NodeTimeProvider(_time);
         await using GossipMembership a = Start(A, clock);
-        clock.Jump(TimeSpan.FromDays(-3));
+        clock.ShiftWallClock(TimeSpan.FromDays(-3));
 
         await using GossipMembership b = Start(B, A.Address);
         Pass(TimeSpan.FromSeconds(3));

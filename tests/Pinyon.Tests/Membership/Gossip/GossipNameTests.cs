@@ -13,8 +13,8 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         SimulatedMember younger = world.Start(older.Self.Name, world.Running[0].Address);
         world.Run(5_000);
 
-        younger.Node.Rival.ShouldBe(older.Self);
-        older.Node.Rival.ShouldBeNull();
+        younger.Node.ConflictingMember.ShouldBe(older.Self);
+        older.Node.ConflictingMember.ShouldBeNull();
         world.Agree([.. world.Running.Except([younger])]).ShouldBeTrue();
     }
 
@@ -33,8 +33,8 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         SimulatedMember younger = world.Start(older.Self.Name, seed.Address);
         world.Run(5_000);
 
-        older.Node.Rival.ShouldBeNull();
-        younger.Node.Rival.ShouldBe(older.Self);
+        older.Node.ConflictingMember.ShouldBeNull();
+        younger.Node.ConflictingMember.ShouldBe(older.Self);
     }
 
     [Theory]
@@ -55,7 +55,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         SimulatedMember latter = world.Start("again", address, seeds);
 
         world.RunUntil(() => world.Agree(), 10_000).ShouldBeLessThan(3_000);
-        latter.Node.Rival.ShouldBeNull();
+        latter.Node.ConflictingMember.ShouldBeNull();
     }
 
     // A node that has no seed, or a dead one, cannot ask any member; but others still ping its former self.
@@ -95,13 +95,13 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         world.Run(30_000);
         SimulatedMember younger = world.Start(older.Self.Name, world.Running[0].Address);
         world.Run(5_000);
-        younger.Node.IsIntroduced.ShouldBeTrue();
+        younger.Node.IsAnnounced.ShouldBeTrue();
 
         world.Passes = static (_, _) => true;
         world.Run(20_000);
 
-        older.Node.Rival.ShouldBe(younger.Self);
-        younger.Node.Rival.ShouldBeNull();
+        older.Node.ConflictingMember.ShouldBe(younger.Self);
+        younger.Node.ConflictingMember.ShouldBeNull();
         world.Agree([.. world.Running.Except([older])]).ShouldBeTrue();
         older.Node.Leave(older.Clock(world.Now)).ShouldBeEmpty();
     }
@@ -144,7 +144,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         var world = new GossipWorld(5);
         SimulatedMember alone = world.Start("alone");
         world.Run(60_000);
-        alone.Node.IsIntroduced.ShouldBeTrue();
+        alone.Node.IsAnnounced.ShouldBeTrue();
 
         world.Start("other", alone.Address);
 
@@ -179,8 +179,8 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         world.Alias(service, world.Running[0]);
         world.Run(5_000);
 
-        younger.Node.Rival.ShouldBe(older.Self);
-        older.Node.Rival.ShouldBeNull();
+        younger.Node.ConflictingMember.ShouldBe(older.Self);
+        older.Node.ConflictingMember.ShouldBeNull();
     }
 
     [Fact]
@@ -191,12 +191,12 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         SimulatedMember[] others = [.. world.Running];
         SimulatedMember younger = world.Start(others[1].Self.Name, others[0].Address);
         world.Run(5_000);
-        long changes = others[0].Node.Changes;
+        long changes = others[0].Node.ChangeCount;
 
         world.Leave(younger);
         world.Run(5_000);
 
-        others[0].Node.Changes.ShouldBe(changes);
+        others[0].Node.ChangeCount.ShouldBe(changes);
     }
 
     [Fact]

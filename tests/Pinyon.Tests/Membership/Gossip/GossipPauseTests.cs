@@ -156,7 +156,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
         int wakes = 0;
         for (long now = world.Now; now < world.Now + 10_000; wakes++)
         {
-            now += last.Wait;
+            now += last.NextTickDelay;
             last.Tick(now);
         }
 

@@ -56,12 +56,12 @@ internal sealed class GossipWorld(int seed)
     /// <param name="ahead">How far its wall clock is ahead, from which it takes its first incarnation.</param>
     public SimulatedMember Start(string name, HostPort address, IReadOnlyList<HostPort> seeds, long ahead = 0)
     {
-        var self = new Member(name, address.ToString()) { Instance = (ulong)Random.NextInt64(1, long.MaxValue) };
+        var self = new Member(name, address.ToString()) { RunId = (ulong)Random.NextInt64(1, long.MaxValue) };
         var node = new GossipNode(self, (ulong)(1_000_000 + Now + ahead), seeds, new Random(Random.Next()), Now);
         var member = new SimulatedMember(self, node);
         _byAddress[address] = member;
         Running.Add(member);
-        At(Random.Next((int)GossipTimes.Tick), () => Tick(member));
+        At(Random.Next((int)GossipParameters.TickInterval), () => Tick(member));
         return member;
     }
 
@@ -128,14 +128,14 @@ internal sealed class GossipWorld(int seed)
     public bool Agree(IReadOnlyCollection<SimulatedMember>? members = null)
     {
         members ??= Running;
-        HashSet<ulong> instances = [.. members.Select(member => member.Self.Instance)];
+        HashSet<ulong> instances = [.. members.Select(member => member.Self.RunId)];
         return members.All(member =>
         {
             int living = 0;
             foreach (Rumor rumor in member.Node.Members)
             {
-                if (!rumor.Member.IsLiving) continue;
-                if (!instances.Contains(rumor.Member.Instance)) return false;
+                if (!rumor.Member.IsLive) continue;
+                if (!instances.Contains(rumor.Member.RunId)) return false;
                 living++;
             }
 
@@ -147,7 +147,7 @@ internal sealed class GossipWorld(int seed)
     {
         if (!member.IsRunning) return;
         Do(member, () => Send(member, member.Node.Tick(member.Clock(Now))));
-        At(GossipTimes.Tick, () => Tick(member));
+        At(GossipParameters.TickInterval, () => Tick(member));
     }
 
     private static void Do(SimulatedMember member, Action action)
@@ -156,20 +156,20 @@ internal sealed class GossipWorld(int seed)
         else if (member.IsRunning) action();
     }
 
-    private void Send(SimulatedMember from, IReadOnlyList<Outgoing> messages)
+    private void Send(SimulatedMember from, IReadOnlyList<OutgoingGossip> messages)
     {
-        foreach (Outgoing outgoing in messages)
+        foreach (OutgoingGossip outgoing in messages)
         {
             byte[] bytes = Reads ? GossipCodec.Write(outgoing.Message, "test") : [];
             int length = Reads ? bytes.Length : 61 + outgoing.Message.Rumors.Sum(rumor => rumor.Bytes.Length);
             Messages++;
             Bytes += length;
-            Trace = (Trace * 31) + ((ulong)Now * 17) + (ulong)length + from.Self.Instance;
+            Trace = (Trace * 31) + ((ulong)Now * 17) + (ulong)length + from.Self.RunId;
             SimulatedMember? to = _byAddress.GetValueOrDefault(outgoing.To.Address);
             int delay = 1 + Random.Next(MaxDelay);
             if (to is { IsRunning: false })
             {
-                At(delay, () => Do(from, () => Send(from, from.Node.Fail(outgoing.To, from.Clock(Now)))));
+                At(delay, () => Do(from, () => Send(from, from.Node.OnSendFailed(outgoing.To, from.Clock(Now)))));
             }
             else if (to is not null && Passes(from, to) && Random.NextDouble() >= Loss)
             {
@@ -183,7 +183,7 @@ internal sealed class GossipWorld(int seed)
     private void Receive(SimulatedMember member, GossipMessage message, byte[] bytes) => Do(member, () =>
     {
         GossipMessage? read = message;
-        if (bytes.Length > 0) GossipCodec.Read(bytes, "test", out read).ShouldBe(GossipFault.None);
+        if (bytes.Length > 0) GossipCodec.Read(bytes, "test", out read).ShouldBe(GossipError.None);
         Send(member, member.Node.Receive(read!, member.Clock(Now)));
     });
 }

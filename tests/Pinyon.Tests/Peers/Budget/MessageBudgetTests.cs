@@ -21,20 +21,20 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Enter_WhileThereIsRoom_IsLetInAtOnce()
     {
-        using BudgetShare first = (await EnterAsync(Half)).ShouldNotBeNull();
-        using BudgetShare second = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation first = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation second = (await EnterAsync(Half)).ShouldNotBeNull();
 
-        _room.TryEnter(Half).ShouldBeNull();
-        _room.Statistics.ShouldBe(new BudgetStatistics { Bytes = Capacity, MostBytes = Capacity });
+        _room.TryReserve(Half).ShouldBeNull();
+        _room.Statistics.ShouldBe(new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity });
     }
 
     [Fact]
     public async Task Enter_SmallMessage_IsNeitherCountedNorHeldUp()
     {
-        using BudgetShare all = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetShare?> large = EnterAsync(MessageBudget.Free + 1);
+        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> large = EnterAsync(MessageBudget.MaxUncountedBytes + 1);
 
-        (await EnterAsync(MessageBudget.Free)).ShouldBe(BudgetShare.None);
+        (await EnterAsync(MessageBudget.MaxUncountedBytes)).ShouldBe(BudgetReservation.None);
 
         large.IsCompleted.ShouldBeFalse();
         _room.Statistics.Bytes.ShouldBe(Capacity);
@@ -43,52 +43,52 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Enter_NoRoom_FirstComeFirstServedAndNobodyOvertakes()
     {
-        BudgetShare holder = (await EnterAsync(Half + 1)).ShouldNotBeNull();
-        Task<BudgetShare?> large = EnterAsync(Capacity);
-        Task<BudgetShare?> small = EnterAsync(MessageBudget.Free + 1);
-        _room.TryEnter(MessageBudget.Free + 1).ShouldBeNull();   // it would fit, but not before the others
+        BudgetReservation holder = (await EnterAsync(Half + 1)).ShouldNotBeNull();
+        Task<BudgetReservation?> large = EnterAsync(Capacity);
+        Task<BudgetReservation?> small = EnterAsync(MessageBudget.MaxUncountedBytes + 1);
+        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();   // it would fit, but not before the others
 
         holder.Dispose();
 
-        BudgetShare first = (await large).ShouldNotBeNull();
+        BudgetReservation first = (await large).ShouldNotBeNull();
         small.IsCompleted.ShouldBeFalse();
         first.Dispose();
         (await small).ShouldNotBeNull().Dispose();
-        _room.Statistics.ShouldBe(new BudgetStatistics { MostBytes = Capacity, Waited = 2 });
+        _room.Statistics.ShouldBe(new BudgetStatistics { PeakBytes = Capacity, Waited = 2 });
     }
 
     [Fact]
     public async Task Enter_LongerThanTheRoom_GoesAlone()
     {
-        BudgetShare some = (await EnterAsync(Half)).ShouldNotBeNull();
-        Task<BudgetShare?> giant = EnterAsync(3 * Capacity);
+        BudgetReservation some = (await EnterAsync(Half)).ShouldNotBeNull();
+        Task<BudgetReservation?> giant = EnterAsync(3 * Capacity);
         giant.IsCompleted.ShouldBeFalse();
 
         some.Dispose();
 
-        using BudgetShare share = (await giant).ShouldNotBeNull();
-        _room.TryEnter(MessageBudget.Free + 1).ShouldBeNull();
+        using BudgetReservation share = (await giant).ShouldNotBeNull();
+        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
     }
 
     [Fact]
     public async Task Enter_NoRoom_EndsMessagesThatStandStillTheLongestFirst()
     {
         List<int> givenUp = [];
-        BudgetShare[] slow = [.. Enumerable.Range(0, 4).Select(_ => _room.TryEnter(Half / 2).ShouldNotBeNull())];
+        BudgetReservation[] slow = [.. Enumerable.Range(0, 4).Select(_ => _room.TryReserve(Half / 2).ShouldNotBeNull())];
         for (int i = 0; i < slow.Length; i++)
         {
             int number = i;
-            slow[i].StandStill(() =>
+            slow[i].MarkStalled(() =>
             {
                 givenUp.Add(number);
                 slow[number].Dispose();
             });
         }
 
-        slow[0].MoveOn();
+        slow[0].MarkProgressing();
         _time.Advance(10 * Second);
         givenUp.ShouldBeEmpty();   // as long as there is room for all
-        Task<BudgetShare?> waiting = EnterAsync(Half);
+        Task<BudgetReservation?> waiting = EnterAsync(Half);
         _time.Advance(Second);
 
         (await waiting).ShouldNotBeNull();
@@ -98,8 +98,8 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Enter_NoRoomInTime_IsRefusedThenAndNoSooner()
     {
-        using BudgetShare all = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetShare?> waiting = EnterAsync(Half);
+        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> waiting = EnterAsync(Half);
 
         _time.Advance(0.9 * Second);
         waiting.IsCompleted.ShouldBeFalse();
@@ -107,15 +107,15 @@ public sealed class MessageBudgetTests
 
         (await waiting).ShouldBeNull();
         _room.Statistics.ShouldBe(
-            new BudgetStatistics { Bytes = Capacity, MostBytes = Capacity, Waited = 1, Refused = 1 });
+            new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity, Waited = 1, Refused = 1 });
     }
 
     [Fact]
     public async Task Enter_WithoutPatience_IsRefusedAtOnce()
     {
-        using BudgetShare all = (await EnterAsync(Capacity)).ShouldNotBeNull();
+        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
 
-        (await _room.EnterAsync(Half, TimeSpan.Zero, Token)).ShouldBeNull();
+        (await _room.ReserveAsync(Half, TimeSpan.Zero, Token)).ShouldBeNull();
     }
 
     [Theory]
@@ -123,10 +123,10 @@ public sealed class MessageBudgetTests
     [InlineData(false)]
     public async Task Enter_TheFirstGivesUp_LetsTheNextIn(bool isCancelled)
     {
-        using BudgetShare half = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation half = (await EnterAsync(Half)).ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
-        Task<BudgetShare?> giant = _room.EnterAsync(Capacity, Second, leaving.Token).AsTask();
-        Task<BudgetShare?> next = _room.EnterAsync(Half, 10 * Second, Token).AsTask();
+        Task<BudgetReservation?> giant = _room.ReserveAsync(Capacity, Second, leaving.Token).AsTask();
+        Task<BudgetReservation?> next = _room.ReserveAsync(Half, 10 * Second, Token).AsTask();
 
         if (isCancelled)
         {
@@ -139,7 +139,7 @@ public sealed class MessageBudgetTests
             (await giant).ShouldBeNull();
         }
 
-        using BudgetShare share = (await next).ShouldNotBeNull();
+        using BudgetReservation share = (await next).ShouldNotBeNull();
         _room.Statistics.Waiting.ShouldBe(0);
     }
 
@@ -147,7 +147,7 @@ public sealed class MessageBudgetTests
     public async Task Enter_WhoHasLeftAlready_TakesNothing()
     {
         await Should.ThrowAsync<OperationCanceledException>(
-            async () => await _room.EnterAsync(Half, Second, new CancellationToken(canceled: true)));
+            async () => await _room.ReserveAsync(Half, Second, new CancellationToken(canceled: true)));
 
         _room.Statistics.Bytes.ShouldBe(0);
     }
@@ -155,8 +155,8 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Share_DisposedTwice_GivesBackOnce()
     {
-        BudgetShare first = (await EnterAsync(Half)).ShouldNotBeNull();
-        using BudgetShare second = (await EnterAsync(Half)).ShouldNotBeNull();
+        BudgetReservation first = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation second = (await EnterAsync(Half)).ShouldNotBeNull();
 
         first.Dispose();
         first.Dispose();
@@ -167,12 +167,12 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Share_Shrunk_LetsOthersIn()
     {
-        using BudgetShare share = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetShare?> waiting = EnterAsync(Half);
+        using BudgetReservation share = (await EnterAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> waiting = EnterAsync(Half);
 
         share.ShrinkTo(Half);
 
-        using BudgetShare other = (await waiting).ShouldNotBeNull();
+        using BudgetReservation other = (await waiting).ShouldNotBeNull();
         share.ShrinkTo(Capacity);   // it never grows
         _room.Statistics.Bytes.ShouldBe(Capacity);
     }
@@ -180,9 +180,9 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Share_Moved_IsTheOthersToGiveBack()
     {
-        BudgetShare share = (await EnterAsync(Half)).ShouldNotBeNull();
+        BudgetReservation share = (await EnterAsync(Half)).ShouldNotBeNull();
 
-        BudgetShare moved = share.Move();
+        BudgetReservation moved = share.Transfer();
         share.Dispose();
         _room.Statistics.Bytes.ShouldBe(Half);
         moved.Dispose();
@@ -199,7 +199,7 @@ public sealed class MessageBudgetTests
 
         BudgetStatistics left = room.Statistics;
         (left.Bytes, left.Waiting).ShouldBe((0, 0));
-        left.MostBytes.ShouldBeInRange(1, Capacity);
+        left.PeakBytes.ShouldBeInRange(1, Capacity);
     }
 
     // Half of them cancel while others give back, so that both happen at once now and then.
@@ -209,8 +209,8 @@ public sealed class MessageBudgetTests
         for (int i = 0; i < 2_000; i++)
         {
             using var leaving = new CancellationTokenSource();
-            long bytes = random.NextInt64(MessageBudget.Free + 1, Capacity + 1);
-            Task<BudgetShare?> entering = room.EnterAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
+            long bytes = random.NextInt64(MessageBudget.MaxUncountedBytes + 1, Capacity + 1);
+            Task<BudgetReservation?> entering = room.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
             if (random.Next(2) == 0)
             {
                 await leaving.CancelAsync();
@@ -218,7 +218,7 @@ public sealed class MessageBudgetTests
 
             try
             {
-                using BudgetShare? share = await entering;
+                using BudgetReservation? share = await entering;
                 await Task.Yield();
             }
             catch (OperationCanceledException)
@@ -228,5 +228,5 @@ public sealed class MessageBudgetTests
         }
     }
 
-    private Task<BudgetShare?> EnterAsync(long bytes) => _room.EnterAsync(bytes, Second, Token).AsTask();
+    private Task<BudgetReservation?> EnterAsync(long bytes) => _room.ReserveAsync(bytes, Second, Token).AsTask();
 }

@@ -27,30 +27,30 @@ internal static class GossipCodec
     private const byte Version = 1;
 
     /// <summary>The maximum length of a member's zone name, in characters.</summary>
-    private const int MaxZone = 255;
-    private const int MaxDoors = 16;
+    private const int MaxZoneLength = 255;
+    private const int MaxClientEndpoints = 16;
 
     /// <summary>
     /// The maximum combined length of the names and hosts of a member's client endpoints, in characters.
     /// </summary>
-    private const int MaxDoorText = 1_000;
+    private const int MaxClientEndpointsLength = 1_000;
 
-    public static byte[] Write(GossipMessage message, string cluster)
+    public static byte[] Write(GossipMessage message, string clusterName)
     {
         var stream = new MemoryStream(256);
         var writer = new BinaryWriter(stream);
-        WriteBlock(writer, (Message: message, ClusterName: cluster), static (writer, head) =>
+        WriteBlock(writer, (Message: message, ClusterName: clusterName), static (writer, header) =>
         {
             writer.Write(Version);
             writer.Write(Version);
-            WriteText(writer, head.ClusterName);
-            writer.Write((byte)head.Message.Kind);
-            WriteText(writer, head.Message.From.Name);
-            WriteText(writer, head.Message.From.Address.ToString());
-            writer.Write(head.Message.From.Instance);
-            writer.Write(head.Message.Fingerprint);
-            writer.Write(head.Message.Sequence);
-            WriteText(writer, head.Message.Subject);
+            WriteString(writer, header.ClusterName);
+            writer.Write((byte)header.Message.Kind);
+            WriteString(writer, header.Message.From.Name);
+            WriteString(writer, header.Message.From.Address.ToString());
+            writer.Write(header.Message.From.RunId);
+            writer.Write(header.Message.TableChecksum);
+            writer.Write(header.Message.Sequence);
+            WriteString(writer, header.Message.Subject);
         });
         foreach (Rumor rumor in message.Rumors) writer.Write(rumor.Bytes);
         return stream.ToArray();
@@ -69,51 +69,51 @@ internal static class GossipCodec
     /// input's size.
     /// </summary>
     /// <param name="bytes">The received bytes.</param>
-    /// <param name="cluster">This node's cluster name.</param>
+    /// <param name="clusterName">This node's cluster name.</param>
     /// <param name="message">
     /// The decoded message, or null if it cannot be decoded. A message from another cluster is returned without its
     /// rumors.
     /// </param>
-    /// <returns>The reason why the message was rejected, or <see cref="GossipFault.None"/>.</returns>
-    public static GossipFault Read(ReadOnlySpan<byte> bytes, string cluster, out GossipMessage? message)
+    /// <returns>The reason why the message was rejected, or <see cref="GossipError.None"/>.</returns>
+    public static GossipError Read(ReadOnlySpan<byte> bytes, string clusterName, out GossipMessage? message)
     {
         message = null;
-        if (bytes.Length > MaxLength) return GossipFault.Damaged;
+        if (bytes.Length > MaxLength) return GossipError.Malformed;
         var reader = new GossipReader(bytes);
-        GossipReader head = reader.TakeBlock();
-        byte oldest = head.TakeByte();
-        byte newest = head.TakeByte();
-        if (head.IsDamaged) return GossipFault.Damaged;
-        if (oldest > Version || newest < Version) return GossipFault.OtherVersion;
+        GossipReader header = reader.ReadBlock();
+        byte minVersion = header.ReadByte();
+        byte maxVersion = header.ReadByte();
+        if (header.IsMalformed) return GossipError.Malformed;
+        if (minVersion > Version || maxVersion < Version) return GossipError.UnsupportedVersion;
 
-        string sendersCluster = head.TakeText();
-        var kind = (GossipKind)head.TakeByte();
-        string name = head.TakeText();
-        HostPort address = head.TakeAddress();
-        ulong instance = head.TakeUInt64();
-        var read = new GossipMessage(kind)
+        string senderCluster = header.ReadString();
+        var kind = (GossipMessageType)header.ReadByte();
+        string name = header.ReadString();
+        HostPort address = header.ReadAddress();
+        ulong runId = header.ReadUInt64();
+        var decoded = new GossipMessage(kind)
         {
-            From = new GossipPeer(address, name, instance),
-            Fingerprint = head.TakeUInt64(),
-            Sequence = head.TakeUInt32(),
-            Subject = head.TakeText(),
+            From = new GossipPeer(address, name, runId),
+            TableChecksum = header.ReadUInt64(),
+            Sequence = header.ReadUInt32(),
+            Subject = header.ReadString(),
         };
-        if (head.IsDamaged || !Member.IsName(name)) return GossipFault.Damaged;
-        if (sendersCluster != cluster)
+        if (header.IsMalformed || !Member.IsValidName(name)) return GossipError.Malformed;
+        if (senderCluster != clusterName)
         {
-            message = read;
-            return GossipFault.OtherCluster;
+            message = decoded;
+            return GossipError.ClusterMismatch;
         }
 
         List<Rumor> rumors = [];
         while (!reader.IsAtEnd)
         {
-            if (ReadRumor(reader.TakeBlock()) is not { } rumor) return GossipFault.Damaged;
+            if (ReadRumor(reader.ReadBlock()) is not { } rumor) return GossipError.Malformed;
             rumors.Add(rumor);
         }
 
-        message = read with { Rumors = rumors };
-        return GossipFault.None;
+        message = decoded with { Rumors = rumors };
+        return GossipError.None;
     }
 
     /// <summary>
@@ -121,13 +121,13 @@ internal static class GossipCodec
     /// message or every node's memory.
     /// </summary>
     /// <returns>A description of the exceeded limit, or null if the member is valid.</returns>
-    public static string? FaultOf(Member member)
+    public static string? Validate(Member member)
     {
-        if (member.Zone.Length > MaxZone) return $"its zone has more than {MaxZone} characters";
-        if (member.Doors.Count > MaxDoors) return $"it has more than {MaxDoors} client endpoints";
-        int endpointsLength = member.Doors.Sum(door => door.Key.Length + door.Value.Host.Length);
-        return endpointsLength > MaxDoorText
-            ? $"the names and addresses of its client endpoints have more than {MaxDoorText} characters"
+        if (member.Zone.Length > MaxZoneLength) return $"its zone has more than {MaxZoneLength} characters";
+        if (member.ClientEndpoints.Count > MaxClientEndpoints) return $"it has more than {MaxClientEndpoints} client endpoints";
+        int endpointsLength = member.ClientEndpoints.Sum(endpoint => endpoint.Key.Length + endpoint.Value.Host.Length);
+        return endpointsLength > MaxClientEndpointsLength
+            ? $"the names and addresses of its client endpoints have more than {MaxClientEndpointsLength} characters"
             : null;
     }
 
@@ -142,7 +142,7 @@ internal static class GossipCodec
         writer.BaseStream.Position = end;
     }
 
-    private static void WriteText(BinaryWriter writer, string text)
+    private static void WriteString(BinaryWriter writer, string text)
     {
         writer.Write(checked((ushort)Encoding.UTF8.GetByteCount(text)));
         writer.Write(Encoding.UTF8.GetBytes(text));
@@ -153,49 +153,49 @@ internal static class GossipCodec
         Member member = rumor.Member;
         writer.Write((byte)member.State);
         writer.Write(rumor.Incarnation);
-        writer.Write(member.Instance);
-        writer.Write((ushort)member.Protocol);
+        writer.Write(member.RunId);
+        writer.Write((ushort)member.ProtocolVersion);
         writer.Write((byte)member.Weight);
-        WriteText(writer, member.Name);
-        WriteText(writer, member.Address.ToString());
-        WriteText(writer, rumor.Accuser);
-        WriteText(writer, member.Zone);
-        writer.Write((byte)member.Doors.Count);
-        foreach ((string door, HostPort address) in member.Doors)
+        WriteString(writer, member.Name);
+        WriteString(writer, member.Address.ToString());
+        WriteString(writer, rumor.Accuser);
+        WriteString(writer, member.Zone);
+        writer.Write((byte)member.ClientEndpoints.Count);
+        foreach ((string endpoint, HostPort address) in member.ClientEndpoints)
         {
-            WriteText(writer, door);
-            WriteText(writer, address.ToString());
+            WriteString(writer, endpoint);
+            WriteString(writer, address.ToString());
         }
     }
 
     private static Rumor? ReadRumor(GossipReader reader)
     {
-        var state = (MemberState)reader.TakeByte();
-        ulong incarnation = reader.TakeUInt64();
-        ulong instance = reader.TakeUInt64();
-        ushort protocol = reader.TakeUInt16();
-        byte weight = reader.TakeByte();
-        string name = reader.TakeText();
-        HostPort address = reader.TakeAddress();
-        string accuser = reader.TakeText();
-        string zone = reader.TakeText();
-        var doors = ImmutableSortedDictionary<string, HostPort>.Empty;
-        for (int i = reader.TakeByte(); i > 0 && !reader.IsDamaged; i--)
+        var state = (MemberState)reader.ReadByte();
+        ulong incarnation = reader.ReadUInt64();
+        ulong runId = reader.ReadUInt64();
+        ushort protocol = reader.ReadUInt16();
+        byte weight = reader.ReadByte();
+        string name = reader.ReadString();
+        HostPort address = reader.ReadAddress();
+        string accuser = reader.ReadString();
+        string zone = reader.ReadString();
+        var endpoints = ImmutableSortedDictionary<string, HostPort>.Empty;
+        for (int i = reader.ReadByte(); i > 0 && !reader.IsMalformed; i--)
         {
-            doors = doors.SetItem(reader.TakeText(), reader.TakeAddress());
+            endpoints = endpoints.SetItem(reader.ReadString(), reader.ReadAddress());
         }
 
-        if (reader.IsDamaged || !Member.IsName(name)) return null;
+        if (reader.IsMalformed || !Member.IsValidName(name)) return null;
         if (state > MemberState.Left || weight > Member.MaxWeight) return null;
         if (accuser.Length > Member.MaxNameLength) return null;
         var member = new Member(name, address.ToString(), weight)
         {
             State = state,
-            Instance = instance,
-            Protocol = protocol,
+            RunId = runId,
+            ProtocolVersion = protocol,
             Zone = zone,
-            Doors = doors,
+            ClientEndpoints = endpoints,
         };
-        return FaultOf(member) is null ? new Rumor(member, incarnation, accuser) : null;
+        return Validate(member) is null ? new Rumor(member, incarnation, accuser) : null;
     }
 }

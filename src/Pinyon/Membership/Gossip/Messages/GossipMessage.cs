@@ -1,7 +1,7 @@
 namespace Pinyon.Membership.Gossip.Messages;
 
 /// <summary>A message of the gossip protocol. <see cref="GossipCodec"/> defines its wire format.</summary>
-internal sealed record GossipMessage(GossipKind Kind)
+internal sealed record GossipMessage(GossipMessageType Kind)
 {
     /// <summary>The node that sent the message.</summary>
     public GossipPeer From { get; init; }
@@ -9,7 +9,7 @@ internal sealed record GossipMessage(GossipKind Kind)
     /// <summary>
     /// The checksum of the live members in the sender's member table, or 0 if the sender knows none yet.
     /// </summary>
-    public ulong Fingerprint { get; init; }
+    public ulong TableChecksum { get; init; }
 
     /// <summary>
     /// The sequence number that matches an ack or nack to its ping. The sender of the ping chooses it.

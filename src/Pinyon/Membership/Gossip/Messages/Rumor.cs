@@ -28,17 +28,17 @@ internal sealed class Rumor(Member member, ulong incarnation, string accuser = "
     /// Returns true if this rumor supersedes another rumor about the same member, comparing incarnation, run ID and
     /// state in that order. The order is total, so all members converge regardless of the order in which rumors arrive.
     /// </summary>
-    public bool Beats(Rumor other) => Compare(other) > 0;
+    public bool Supersedes(Rumor other) => Compare(other) > 0;
 
     /// <summary>
     /// Returns true if both rumors have the same incarnation, run ID and state. Their accusers may differ.
     /// </summary>
-    public bool Repeats(Rumor other) => Compare(other) == 0;
+    public bool IsEquivalentTo(Rumor other) => Compare(other) == 0;
 
     /// <summary>Returns a rumor about the same member and incarnation, with a different state.</summary>
-    public Rumor As(MemberState state, string accuser = "") =>
+    public Rumor WithState(MemberState state, string accuser = "") =>
         new(Member with { State = state }, Incarnation, accuser);
 
     private int Compare(Rumor other) =>
-        (Incarnation, Member.Instance, State).CompareTo((other.Incarnation, other.Member.Instance, other.State));
+        (Incarnation, Member.RunId, State).CompareTo((other.Incarnation, other.Member.RunId, other.State));
 }

@@ -1,0 +1,37 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hosting;
+
+namespace Pinyon.AspNetCore.Distributed;
+
+/// <summary>
+/// Identifies the cache group in which an adapter, such as the distributed cache or the output cache, stores its
+/// entries. Registers that group, and resolves it from the application's services.
+/// </summary>
+/// <param name="nodeKey">The service key of the node, or null for the application's default node.</param>
+/// <param name="groupName">The name of the cache group.</param>
+internal sealed class GroupReference(string? nodeKey, string groupName)
+{
+    private string OptionsName => nodeKey ?? Options.DefaultName;
+
+    /// <summary>
+    /// Adds the group to the node's options with the given defaults. The defaults are applied first, so the
+    /// application's own settings override them regardless of the order of registration.
+    /// </summary>
+    public void AddTo(IServiceCollection services, Action<GroupOptions> defaults)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(groupName);
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonOptions>>(
+            new ConfigureNamedOptions<PinyonOptions>(OptionsName, options => options.AddGroup(groupName, defaults))));
+    }
+
+    public PinyonNode GetNode(IServiceProvider services) => services.GetPinyonNode(nodeKey);
+
+    public CacheGroup GetGroup(IServiceProvider services) => GetNode(services).GetGroup(groupName);
+
+    public TimeSpan GetRequestTimeout(IServiceProvider services) =>
+        services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(OptionsName).RequestTimeout;
+
+    public PinyonDistributedCache CreateDistributedCache(IServiceProvider services, string prefix = "") =>
+        new(GetGroup(services), prefix, GetRequestTimeout(services), services.GetTimeProvider());
+}

@@ -1,0 +1,104 @@
+using System.Buffers;
+using Microsoft.Extensions.Caching.Distributed;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.Blocking;
+
+namespace Pinyon.AspNetCore.Distributed;
+
+/// <summary>
+/// Implements <see cref="IDistributedCache"/> on top of a cache group. An absolute expiration becomes the entry's time
+/// to live, and a sliding expiration becomes its time to idle.
+/// </summary>
+/// <remarks>
+/// A failed read throws instead of being reported as a miss. Otherwise the session middleware would overwrite an
+/// existing session with an empty one.
+/// </remarks>
+internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix, TimeSpan timeout, TimeProvider time)
+    : IBufferDistributedCache
+{
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
+    {
+        token.ThrowIfCancellationRequested();
+        return GroupBuffers.ToArray(await group.GetAsync(ToCacheKey(key), token));
+    }
+
+    public ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        return GroupBuffers.ReadAsync(group, ToCacheKey(key), destination, token);
+    }
+
+    public Task SetAsync(
+        string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        return SetAsync(key, new ReadOnlySequence<byte>(value), options, token).AsTask();
+    }
+
+    public ValueTask SetAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        DistributedCacheEntryOptions options,
+        CancellationToken token = default) =>
+        GroupBuffers.WriteAsync(group, ToCacheKey(key), value, ToExpiration(options), token);
+
+    public async Task RefreshAsync(string key, CancellationToken token = default)
+    {
+        token.ThrowIfCancellationRequested();
+        await group.TouchAsync(ToCacheKey(key), token);
+    }
+
+    public async Task RemoveAsync(string key, CancellationToken token = default)
+    {
+        token.ThrowIfCancellationRequested();
+        await group.RemoveAsync(ToCacheKey(key), token);
+    }
+
+    // The synchronous methods block on an asynchronous request, with a timeout. The request can keep running after the
+    // caller has timed out, so it is never given the caller's buffers.
+
+    public byte[]? Get(string key) => BlockingCall.Run(token => GetAsync(key, token), timeout);
+
+    public bool TryGet(string key, IBufferWriter<byte> destination)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        CacheEntry? entry = BlockingCall.Run(token => group.GetAsync(ToCacheKey(key), token).AsTask(), timeout);
+        if (entry is { } found) destination.Write(found.Value.Span);
+        return entry is not null;
+    }
+
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        Set(key, new ReadOnlySequence<byte>(value), options);
+    }
+
+    public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) =>
+        BlockingCall.Run(token => SetAsync(key, value.ToArray(), options, token), timeout);
+
+    public void Refresh(string key) => BlockingCall.Run(token => RefreshAsync(key, token), timeout);
+
+    public void Remove(string key) => BlockingCall.Run(token => RemoveAsync(key, token), timeout);
+
+    private CacheKey ToCacheKey(string key)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return KeyNormalizer.ToKey(keyPrefix + key);
+    }
+
+    /// <summary>
+    /// Converts the expiration options to a time to live and a time to idle. If both absolute expirations are set, the
+    /// earlier one applies.
+    /// </summary>
+    private CacheValue ToExpiration(DistributedCacheEntryOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        TimeSpan? absolute = options.AbsoluteExpiration - time.GetUtcNow();
+        TimeSpan? relative = options.AbsoluteExpirationRelativeToNow;
+        return new CacheValue
+        {
+            TimeToLive = absolute < relative ? absolute : relative ?? absolute,
+            TimeToIdle = options.SlidingExpiration,
+        };
+    }
+}

@@ -1,0 +1,50 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.OutputCaching;
+using Pinyon.AspNetCore.Serialization;
+
+namespace Pinyon.AspNetCore.Distributed;
+
+/// <summary>
+/// Stores the responses of ASP.NET Core output caching in a cache group. Failures are thrown; the output cache
+/// middleware logs them and serves the request without the cache.
+/// </summary>
+internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBufferStore
+{
+    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return GroupBuffers.ToArray(await group.GetAsync(KeyNormalizer.ToKey(key), cancellationToken));
+    }
+
+    public async ValueTask<bool> TryGetAsync(string key, PipeWriter destination, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        ArgumentNullException.ThrowIfNull(destination);
+        bool isFound = await GroupBuffers.ReadAsync(group, KeyNormalizer.ToKey(key), destination, cancellationToken);
+        if (isFound) await destination.FlushAsync(cancellationToken);
+        return isFound;
+    }
+
+    public ValueTask SetAsync(
+        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        return SetAsync(key, new ReadOnlySequence<byte>(value), tags, validFor, cancellationToken);
+    }
+
+    public ValueTask SetAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        ReadOnlyMemory<string> tags,
+        TimeSpan validFor,
+        CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        var entry = new CacheValue { TimeToLive = validFor, Tags = KeyNormalizer.ToTags(tags.ToArray()) };
+        return GroupBuffers.WriteAsync(group, KeyNormalizer.ToKey(key), value, entry, cancellationToken);
+    }
+
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>
+        group.AsL2Cache().ClearAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+}

@@ -1,0 +1,51 @@
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// Records in the async context that the factory for a key is running. This detects a factory that requests its own key
+/// from the cache, which would otherwise deadlock by waiting for itself.
+/// </summary>
+/// <param name="cache">The cache that called the factory.</param>
+/// <param name="key">The key that the factory loads.</param>
+internal sealed class FactoryScope(object cache, string key) : IDisposable
+{
+    /// <summary>
+    /// The maximum nesting depth of factories for the same key. Deeper nesting is treated as infinite recursion.
+    /// </summary>
+    private const int MaxDepth = 8;
+
+    private static readonly AsyncLocal<FactoryScope?> Current = new();
+
+    private FactoryScope? _parent = Current.Value;
+    private volatile bool _isDisposed;
+
+    /// <summary>
+    /// Marks the calling async method, and all work that it starts, as running inside the factory for
+    /// <paramref name="key"/> until the returned scope is disposed.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">Factories for the key are nested too deeply.</exception>
+    public static FactoryScope Enter(object cache, string key) => GetDepth(cache, key) < MaxDepth
+        ? Current.Value = new FactoryScope(cache, key)
+        : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
+
+    /// <summary>
+    /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
+    /// </summary>
+    public static int GetDepth(object cache, string key)
+    {
+        int depth = 0;
+        for (FactoryScope? scope = Current.Value; scope is not null; scope = scope._parent)
+        {
+            if (scope.IsActiveFor(cache, key)) depth++;
+        }
+
+        return depth;
+    }
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _parent = null;
+    }
+
+    private bool IsActiveFor(object otherCache, string otherKey) => !_isDisposed && cache == otherCache && key == otherKey;
+}

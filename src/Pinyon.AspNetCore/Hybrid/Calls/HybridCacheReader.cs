@@ -1,0 +1,151 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.Versions;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// The slow path of <c>HybridCache</c> reads, used when the in-process (L1) cache has no valid entry. Looks the key up
+/// in the cluster and, on a miss, joins or starts a single-flight load.
+/// </summary>
+internal sealed class HybridCacheReader(HybridCacheComponents components)
+{
+    private readonly TieredReader _tiers = components.Tiers;
+    private readonly LocalFlightTable _flights = components.Flights;
+
+    /// <summary>Looks up a key in the L1 cache and the cluster, without loading it on a miss.</summary>
+    public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
+    {
+        TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
+        Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
+        bool canReturnValue = lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
+        return (canReturnValue, canReturnValue ? lookup.Value : default);
+    }
+
+    public async ValueTask<T> GetOrCreateAsync<T>(
+        HybridCall call,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        CancellationToken cancellationToken)
+    {
+        if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
+        {
+            return (await TryGetAsync<T>(call, cancellationToken)).Value!;
+        }
+
+        long callerSequence = _flights.NextSequence();
+        long startTime = _tiers.Now;
+        LocalFlight? flight = null;
+        bool continueInBackground = false;
+        try
+        {
+            while (true)
+            {
+                // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
+                //    before its call began.
+                TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
+                if (flight is null) Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
+                if (lookup.IsHit)
+                {
+                    if (lookup.Entry!.TryBeginRefresh(startTime)) StartEagerRefresh(call, factory, lookup);
+                    return lookup.Value;
+                }
+
+                // 2. Join the key's in-progress load, or start one. If this call comes from inside the factory for the
+                //    same key, joining would deadlock, so run the nested factory directly, without caching.
+                if (FactoryScope.GetDepth(components, call.KeyText) > 0)
+                {
+                    using var nested = FactoryScope.Enter(components, call.KeyText);
+                    return await factory(new PinyonEntryContext(call.Options), cancellationToken);
+                }
+
+                bool isNew = false;
+                bool keepsFlight = flight?.IsStillValidFor(callerSequence) == true;
+                if (!keepsFlight)
+                {
+                    _flights.Leave(flight, continueInBackground: false);
+                    flight = JoinOrStartFlight(call, factory, lookup, out isNew);
+                }
+
+                // 3. Wait for the load. Its result may predate a write that this caller must see, in which case the
+                //    loop repeats (see LocalFlightTable).
+                Task signal = (isNew, keepsFlight) switch
+                {
+                    (true, _) => flight!.Completed.Task,
+                    (_, true) => flight!.CompletedOrOverdue.Task,
+                    _ => flight!.Detached.Task,
+                };
+                TimeSpan timeout = GetRemainingTimeout(call, lookup, flight, startTime);
+                bool isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+                // Continue on a separate thread, so that a caller that blocks does not delay the other waiting callers.
+                await Task.Yield();
+                if (!isSignaled)
+                {
+                    continueInBackground = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
+                    return HandleTimeout(call, lookup);
+                }
+
+                if (!flight.Completed.Task.IsCompleted || callerSequence > flight.ValidThroughSequence) continue;
+                var outcome = (LocalFlightResult<T>)await flight.Completed.Task;
+                bool usesFailSafe = outcome.Error is not null && HasFailSafeValue(call, lookup);
+                return usesFailSafe ? UseFailSafeValue(call, lookup) : outcome.GetValue(isNew);
+            }
+        }
+        finally
+        {
+            _flights.Leave(flight, continueInBackground);
+        }
+    }
+
+    private LocalFlight JoinOrStartFlight<T>(
+        HybridCall call,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        in TieredLookupResult<T> lookup,
+        out bool isNew)
+    {
+        LocalFlight flight = _flights.Join(call, typeof(T), _tiers.Now, out isNew);
+        if (isNew) _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
+        return flight;
+    }
+
+    private void StartEagerRefresh<T>(
+        HybridCall call, Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory, in TieredLookupResult<T> lookup)
+    {
+        _flights.Leave(JoinOrStartFlight(call, factory, lookup, out bool isNew), continueInBackground: true);
+        if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
+    }
+
+    // Returns how much longer the caller may wait for a load, given its soft and hard timeouts. The total is capped at
+    // twice the maximum factory time, because a caller waits for at most two loads unless writes keep invalidating
+    // them.
+    private TimeSpan GetRemainingTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup, LocalFlight flight, long startTime)
+    {
+        long maxWait = 2 * EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
+        long hardTimeout = Math.Min(maxWait, EntryLifetime.ToMilliseconds(call.Options.FactoryHardTimeout, maxWait));
+        long deadline = startTime + hardTimeout;
+        if (HasFailSafeValue(call, lookup) && call.Options.FactorySoftTimeout is { } softTimeout)
+        {
+            deadline = Math.Min(deadline, Math.Min(startTime, flight.StartTime) + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
+        }
+
+        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _tiers.Now));
+    }
+
+    private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup)
+    {
+        Report(HybridCacheEventKind.FactoryTimedOut, call);
+        return HasFailSafeValue(call, lookup)
+            ? UseFailSafeValue(call, lookup)
+            : throw new TimeoutException($"'{call.KeyText}' was not loaded within the call's factory timeout.");
+    }
+
+    private bool HasFailSafeValue<T>(HybridCall call, in TieredLookupResult<T> lookup) =>
+        call.Options.IsFailSafeEnabled is true && lookup.HasFailSafeValue(_tiers.Now);
+
+    private T UseFailSafeValue<T>(HybridCall call, in TieredLookupResult<T> lookup)
+    {
+        Report(HybridCacheEventKind.FailSafe, call);
+        return lookup.Value;
+    }
+
+    private void Report(HybridCacheEventKind kind, HybridCall call) => components.Events.Report(kind, call.KeyText, call.Tags);
+}

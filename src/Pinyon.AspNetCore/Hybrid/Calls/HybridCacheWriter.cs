@@ -1,0 +1,134 @@
+using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.Entries;
+using Pinyon.Groups;
+using Pinyon.Peers;
+using Pinyon.Peers.Details;
+using Pinyon.Store;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// The write path of <c>HybridCache</c>: sets, removes and expires entries. Before the key's owner acknowledges a
+/// write, it invalidates the key in the L1 caches of all application instances.
+/// </summary>
+/// <remarks>
+/// Every method throws a <see cref="CacheException"/> if the write failed and the old value may still be cached.
+/// </remarks>
+internal sealed class HybridCacheWriter(HybridCacheComponents components)
+{
+    public const string WildcardTag = "*";
+
+    private readonly TieredReader _tiers = components.Tiers;
+    private readonly L2Cache _l2 = components.Tiers.L2;
+
+    /// <summary>
+    /// Stores a value. If the new value cannot be cached, for example because it is too large, removes the key's old
+    /// value instead.
+    /// </summary>
+    public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
+    {
+        var lifetime = EntryLifetime.Create(call.Options, call.Tags, context: null);
+        (TypedL1Entry<T>? entry, PeerItem? item) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+        if (item is not null && !call.WritesCluster)
+        {
+            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, components.NextVersion()));
+        }
+        else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
+        {
+            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreInL1(call, entry!, version));
+        }
+        else
+        {
+            if (call.WritesCluster) await RemoveFromClusterAsync(call, cancellationToken);
+            RemoveFromL1(call);
+            return;
+        }
+
+        _tiers.L1.ReportEvictions();
+        components.Events.Report(HybridCacheEventKind.Set, call.KeyText, call.Tags);
+    }
+
+    public async ValueTask RemoveAsync(HybridCall call, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await RemoveFromClusterAsync(call, cancellationToken);
+            components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
+        }
+        finally
+        {
+            RemoveFromL1(call);
+        }
+    }
+
+    /// <summary>
+    /// Marks an entry as expired, but retains it for the duration of its fail-safe period. An entry that was stored
+    /// without fail-safe is removed.
+    /// </summary>
+    public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
+    {
+        if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken)) await RemoveFromClusterAsync(call, cancellationToken);
+        components.Flights.DetachAndWrite(call.KeyText, () =>
+        {
+            if (_tiers.L1.Find(call.KeyText) is { LocalOnly: not null } entry) entry.ExpiresAt = 0;
+        });
+        components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
+    }
+
+    /// <summary>Invalidates all entries that have a tag, on all members.</summary>
+    /// <param name="tag">The tag, or <see cref="WildcardTag"/> to invalidate the whole cache.</param>
+    /// <param name="cancellationToken">Cancels waiting for the members to acknowledge.</param>
+    public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
+    {
+        await _l2.ClearAsync(tag is WildcardTag ? null : KeyNormalizer.ToTag(tag), cancellationToken);
+        components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
+    }
+
+    public async ValueTask ExpireAllAsync(CancellationToken cancellationToken)
+    {
+        await _l2.ClearAsync(TagList.Expired, cancellationToken);
+        components.Events.Report(HybridCacheEventKind.Cleared, WildcardTag);
+    }
+
+    private async ValueTask<ulong?> TrySetAsync(HybridCall call, PeerItem item, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await _l2.ExecuteAsync(PeerOperation.Set, item, cancellationToken)).Version;
+        }
+        catch (CacheException exception) when (exception.Failure is CacheFailure.TooLarge)
+        {
+            components.Events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags, exception);
+            return null;
+        }
+    }
+
+    private async ValueTask<bool> TryShortenToFailSafePeriodAsync(HybridCall call, CancellationToken cancellationToken)
+    {
+        try
+        {
+            PeerResult found = await _l2.ExecuteAsync(PeerOperation.Get, new PeerItem(call.Key), cancellationToken);
+            if (!PayloadHeader.TryRead(found.Value, out PayloadHeader header, out _)) return false;
+            long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, found.TimeToLive);
+            var item = new PeerItem(call.Key, TimeToLive: remaining, When: Condition.IfVersion, ExpectedVersion: found.Version)
+            {
+                Update = new PeerUpdate(PeerUpdateKind.Expire),
+            };
+            return remaining > 0
+                && (await _l2.ExecuteAsync(PeerOperation.Update, item, cancellationToken)).Status is PeerStatus.Found;
+        }
+        catch (CacheException)
+        {
+            // A fallback node rejects conditional writes but accepts removals, so let the caller remove the entry
+            // instead.
+            return false;
+        }
+    }
+
+    private ValueTask<PeerResult> RemoveFromClusterAsync(HybridCall call, CancellationToken cancellationToken) =>
+        _l2.ExecuteAsync(PeerOperation.Delete, new PeerItem(call.Key), cancellationToken);
+
+    private void RemoveFromL1(HybridCall call) =>
+        components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));
+}

@@ -1,0 +1,120 @@
+using Pinyon.AspNetCore.Hybrid.Levels;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// Tracks the in-progress loads of this application instance by key, so that concurrent callers share one load (single
+/// flight).
+/// </summary>
+internal sealed class LocalFlightTable
+{
+    // A caller can join a load whose result is already stale because another instance has removed the key:
+    //
+    //   load       gets lease ── reads the origin ─────────────────────── stores: rejected
+    //   elsewhere                      changes the origin, removes the key
+    //   caller                                                     joins   must not get this value
+    //
+    // To detect this, each caller takes a sequence number when it arrives. Before each request to the key's owner, the
+    // load records the latest sequence number. If the owner confirms that the load is still valid, the result is up to
+    // date for all callers up to that number. A caller with a higher number looks up the key again. Any new load starts
+    // after that caller arrived, so a caller waits for at most two loads.
+
+    private readonly Dictionary<string, List<LocalFlight>> _flights = new(StringComparer.Ordinal);
+    private readonly Lock _lock = new();
+    private long _lastSequence;
+
+    /// <summary>The sequence number that was assigned to the most recent caller.</summary>
+    public long LastSequence => Volatile.Read(ref _lastSequence);
+
+    public long NextSequence() => Interlocked.Increment(ref _lastSequence);
+
+    /// <summary>
+    /// Adds the caller as a waiter to a compatible in-progress load of the key. If there is none, creates a load and
+    /// sets <paramref name="isNew"/>; the caller must then start that load.
+    /// </summary>
+    public LocalFlight Join(HybridCall call, Type type, long now, out bool isNew)
+    {
+        lock (_lock)
+        {
+            if (!_flights.TryGetValue(call.KeyText, out List<LocalFlight>? keyFlights)) _flights[call.KeyText] = keyFlights = [];
+            LocalFlight? flight = keyFlights.Find(each => each.IsCompatibleWith(call, type));
+            isNew = flight is null;
+            if (flight is null) keyFlights.Add(flight = new LocalFlight(call, type) { ValidThroughSequence = LastSequence, StartTime = now });
+            flight.WaiterCount++;
+            return flight;
+        }
+    }
+
+    /// <summary>
+    /// Removes one waiter from a load. When the last waiter leaves, cancels the factory, unless a waiter has asked for
+    /// the load to continue in the background.
+    /// </summary>
+    public void Leave(LocalFlight? flight, bool continueInBackground)
+    {
+        if (flight is null || flight.Completed.Task.IsCompleted) return;
+        lock (_lock)
+        {
+            flight.ContinuesInBackground |= continueInBackground;
+            if (--flight.WaiterCount > 0 || flight.ContinuesInBackground) return;
+            RemoveLocked(flight);
+        }
+
+        flight.Cancel();
+    }
+
+    /// <summary>Removes a finished load from the table, and wakes its waiters with the result.</summary>
+    public void Complete(LocalFlight flight, object result)
+    {
+        lock (_lock) RemoveLocked(flight);
+        flight.Completed.SetResult(result);
+        flight.CompletedOrOverdue.TrySetResult();
+        flight.Detached.TrySetResult();
+    }
+
+    /// <summary>
+    /// Removes a load from the table so that no more callers can join it, and wakes the callers that have joined so
+    /// that they look up the key again.
+    /// </summary>
+    public void Detach(LocalFlight flight)
+    {
+        lock (_lock) RemoveLocked(flight);
+        flight.Detached.TrySetResult();
+    }
+
+    /// <summary>
+    /// Runs <paramref name="write"/>, which changes the key in the L1 cache, atomically with detaching the key's
+    /// in-progress loads. This prevents an older load from overwriting the change.
+    /// </summary>
+    public void DetachAndWrite(string key, Action write)
+    {
+        List<LocalFlight>? detached;
+        lock (_lock)
+        {
+            _flights.Remove(key, out detached);
+            write();
+        }
+
+        detached?.ForEach(static flight => flight.Detached.TrySetResult());
+    }
+
+    /// <summary>
+    /// Runs <paramref name="store"/>, which stores a load's result in the L1 cache, unless the load has been detached
+    /// from the table.
+    /// </summary>
+    /// <returns>True if the result was stored.</returns>
+    public bool TryStore(LocalFlight flight, Action store)
+    {
+        lock (_lock)
+        {
+            bool isAttached = _flights.GetValueOrDefault(flight.Call.KeyText)?.Contains(flight) == true;
+            if (isAttached) store();
+            return isAttached;
+        }
+    }
+
+    private void RemoveLocked(LocalFlight flight)
+    {
+        List<LocalFlight>? keyFlights = _flights.GetValueOrDefault(flight.Call.KeyText);
+        if (keyFlights?.Remove(flight) == true && keyFlights.Count == 0) _flights.Remove(flight.Call.KeyText);
+    }
+}

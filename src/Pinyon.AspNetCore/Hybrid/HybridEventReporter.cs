@@ -1,0 +1,127 @@
+using System.Diagnostics.Metrics;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
+using Pinyon.Observation;
+using Pinyon.Versions;
+
+namespace Pinyon.AspNetCore.Hybrid;
+
+/// <summary>
+/// Reports the events of one <c>HybridCache</c>: counts them as metrics, logs them with a rate limit, and passes them
+/// to the application's callback.
+/// </summary>
+internal sealed partial class HybridEventReporter
+{
+    /// <summary>The minimum time between two log messages for the same kind of event, in milliseconds.</summary>
+    private const long LogIntervalMilliseconds = 10_000;
+
+    private const int MaxLoggedKeyLength = 100;
+
+    private static readonly HybridCacheEventKind[] Kinds = Enum.GetValues<HybridCacheEventKind>();
+
+    private readonly StripedCounter[] _counts = [.. Kinds.Select(_ => new StripedCounter())];
+    private readonly long[] _nextLogTimes = new long[Kinds.Length];
+    private readonly LogLevel[] _logLevels;
+    private readonly KeyValuePair<string, object?> _groupTag;
+    private readonly Action<HybridCacheEvent>? _handler;
+    private readonly Counter<long>? _tagCounter;
+    private readonly Meter _meter;
+    private readonly ILogger _logger;
+    private readonly MonotonicTime _time;
+
+    public HybridEventReporter(
+        string group,
+        GroupCounters counters,
+        PinyonHybridCacheOptions options,
+        Meter meter,
+        ILogger logger,
+        MonotonicTime time)
+    {
+        // Share these two counters with the cache group, so that the group's traffic and hit ratio include L1 hits and
+        // factory calls without counting them twice.
+        _counts[(int)HybridCacheEventKind.LocalHit] = counters.L1Hits;
+        _counts[(int)HybridCacheEventKind.Load] = counters.FactoryCalls;
+        _meter = meter;
+        _logger = logger;
+        _time = time;
+        _handler = options.OnEvent;
+        _groupTag = new("pinyon.group", group);
+        _logLevels = [.. Kinds.Select(kind => options.LogLevels.TryGetValue(kind, out var level) ? level : LogLevel.None)];
+        _tagCounter = options.ReportTagMetrics
+            ? meter.CreateCounter<long>("pinyon.hybrid.tag.events", "{event}", "HybridCache events, by entry tag.")
+            : null;
+        meter.CreateObservableCounter(
+            "pinyon.hybrid.events",
+            () => Kinds.Select(kind => new Measurement<long>(_counts[(int)kind].Value, _groupTag, GetEventTag(kind))),
+            "{event}",
+            "Number of HybridCache events, such as hits, misses, loads, writes and failures, by kind.");
+    }
+
+    /// <summary>
+    /// Creates an observable up-down counter that reports the result of <paramref name="read"/>, tagged with the name
+    /// of this cache's group.
+    /// </summary>
+    public void CreateObservableMetric(string name, Func<long> read, string unit, string description) =>
+        _meter.CreateObservableUpDownCounter(name, () => new Measurement<long>(read(), _groupTag), unit, description);
+
+    /// <summary>
+    /// Counts an event, and also logs it and invokes the application's callback if those are configured.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Report(HybridCacheEventKind kind, string key, IEnumerable<string>? tags = null, Exception? exception = null)
+    {
+        _counts[(int)kind].Add(1);
+        bool hasListeners = _handler is not null || _tagCounter is not null || _logLevels[(int)kind] is not LogLevel.None;
+        if (hasListeners) Publish(new HybridCacheEvent(kind, key, exception), tags ?? []);
+    }
+
+    private static KeyValuePair<string, object?> GetEventTag(HybridCacheEventKind kind) =>
+        new("pinyon.event", SnakeCase<HybridCacheEventKind>.Of(kind));
+
+    private static string GetAdvice(HybridCacheEventKind kind) => kind switch
+    {
+        HybridCacheEventKind.TooLarge => "The value is not cached. Increase MaximumPayloadBytes or MemoryBytes. ",
+        HybridCacheEventKind.InvalidKey => "Nothing is cached. Use 1 to MaximumKeyLength characters of valid Unicode. ",
+        HybridCacheEventKind.DeserializationFailed =>
+            "The read is treated as a miss. This is expected while two application versions run side by side. ",
+        HybridCacheEventKind.SerializationFailed => "The value is not cached. Register a serializer for its type. ",
+        HybridCacheEventKind.ClusterFailed => "The call continues without the cluster. Check the health of the members. ",
+        _ => "",
+    };
+
+    [LoggerMessage(EventId = 600, Message = "HybridCache event {Kind} for the key '{Key}'. {Advice}{Count} so far.")]
+    private partial void LogEvent(
+        LogLevel level, HybridCacheEventKind kind, string key, string advice, long count, Exception? exception);
+
+    private void Publish(HybridCacheEvent cacheEvent, IEnumerable<string> tags)
+    {
+        LogIfDue(cacheEvent);
+        if (_tagCounter is not null)
+        {
+            foreach (string tag in tags) _tagCounter.Add(1, _groupTag, GetEventTag(cacheEvent.Kind), new("pinyon.tag", tag));
+        }
+
+        try
+        {
+            if (cacheEvent.Kind is not HybridCacheEventKind.HandlerFailed) _handler?.Invoke(cacheEvent);
+        }
+        catch (Exception exception)
+        {
+            Report(HybridCacheEventKind.HandlerFailed, cacheEvent.Key, exception: exception);
+        }
+    }
+
+    private void LogIfDue(HybridCacheEvent cacheEvent)
+    {
+        var kind = (int)cacheEvent.Kind;
+        if (_logLevels[kind] is LogLevel.None) return;
+        long now = _time.Now;
+        long due = Volatile.Read(ref _nextLogTimes[kind]);
+        if (now < due || Interlocked.CompareExchange(ref _nextLogTimes[kind], now + LogIntervalMilliseconds, due) != due) return;
+
+        // Keys can come from client requests. Truncate the key and replace control characters to prevent log injection.
+        string key = string.Concat(cacheEvent.Key.Take(MaxLoggedKeyLength).Select(c => char.IsControl(c) ? '?' : c));
+        string advice = GetAdvice(cacheEvent.Kind);
+        LogEvent(_logLevels[kind], cacheEvent.Kind, key, advice, _counts[kind].Value, cacheEvent.Exception);
+    }
+}

@@ -1,0 +1,61 @@
+using Microsoft.AspNetCore.OutputCaching;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Distributed;
+
+namespace Pinyon;
+
+/// <summary>
+/// Extension methods for <see cref="PinyonBuilder"/> that make the cluster the store behind
+/// <see cref="IDistributedCache"/> and ASP.NET Core output caching.
+/// </summary>
+public static class PinyonBuilderStoreExtensions
+{
+    /// <summary>
+    /// Registers the cluster as the application's <see cref="IDistributedCache"/> and
+    /// <see cref="IBufferDistributedCache"/>, replacing any other implementation. ASP.NET Core sessions use these
+    /// services. For a keyed node, they are registered under the node's service key.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="group">
+    /// The name of the cache group that stores the entries. By default the group has no near cache, so that every read
+    /// renews a sliding expiration, and one replica, so that a session stays available while its owner is unresponsive.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddDistributedCache(this PinyonBuilder builder, string group = "distributed")
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var groupReference = new GroupReference(builder.Key, group);
+        groupReference.AddTo(builder.Services, static options =>
+        {
+            options.EnableNearCache = false;
+            options.ReplicaCount = 1;
+        });
+        builder.Services
+            .AddKeyedSingleton<IBufferDistributedCache>(builder.Key, (services, _) => groupReference.CreateDistributedCache(services))
+            .AddKeyedSingleton<IDistributedCache>(
+                builder.Key, static (services, key) => services.GetRequiredKeyedService<IBufferDistributedCache>(key));
+        return builder;
+    }
+
+    /// <summary>
+    /// Adds ASP.NET Core output caching with an <see cref="IOutputCacheStore"/> that all application instances share,
+    /// replacing any other store.
+    /// </summary>
+    /// <param name="builder">
+    /// The builder of the node. An application has only one output cache store, which is registered without a key even
+    /// for a keyed node.
+    /// </param>
+    /// <param name="group">The name of the cache group that stores the responses.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddOutputCache(this PinyonBuilder builder, string group = "output")
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var groupReference = new GroupReference(builder.Key, group);
+        groupReference.AddTo(builder.Services, static _ => { });
+        builder.Services
+            .AddSingleton<IOutputCacheStore>(services => new PinyonOutputCacheStore(groupReference.GetGroup(services)))
+            .AddOutputCache();
+        return builder;
+    }
+}

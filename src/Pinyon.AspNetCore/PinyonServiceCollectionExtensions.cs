@@ -1,0 +1,122 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.Peering;
+
+namespace Pinyon;
+
+/// <summary>Extension methods that register a Pinyon node in an application's services.</summary>
+public static class PinyonServiceCollectionExtensions
+{
+    /// <summary>The name of the configuration section from which a node reads its options.</summary>
+    public const string SectionName = "Pinyon";
+
+    /// <summary>
+    /// Adds a Pinyon node to the application, and binds its options to the configuration section <c>Pinyon</c>.
+    /// </summary>
+    /// <param name="host">The builder of a web application or a worker service.</param>
+    /// <param name="configure">
+    /// Modifies the node's options. Settings in the configuration override those made here.
+    /// </param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    /// <remarks>The node is created when the host starts, and runs until the host has stopped.</remarks>
+    /// <example>
+    /// <code>
+    /// var builder = WebApplication.CreateBuilder(args);
+    /// builder.AddPinyon().AddHybridCache();
+    /// </code>
+    /// </example>
+    public static PinyonBuilder AddPinyon(this IHostApplicationBuilder host, Action<PinyonOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(host);
+        return host.Services.AddPinyon(configure ?? (_ => { })).Bind(host.Configuration.GetSection(SectionName));
+    }
+
+    /// <summary>
+    /// Adds a keyed Pinyon node to an application with several nodes, and binds its options to the configuration
+    /// section <c>Pinyon:Caches:KEY</c>.
+    /// </summary>
+    /// <param name="host">The builder of a web application or a worker service.</param>
+    /// <param name="key">The service key under which the node's services are registered.</param>
+    /// <param name="configure">
+    /// Modifies the node's options. Settings in the configuration override those made here.
+    /// </param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    public static PinyonBuilder AddPinyon(
+        this IHostApplicationBuilder host, string key, Action<PinyonOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(host);
+        return host.Services.AddPinyon(key, configure ?? (_ => { }))
+            .Bind(host.Configuration.GetSection($"{SectionName}:{PinyonSection.CachesKey}:{key}"));
+    }
+
+    /// <summary>
+    /// Adds a Pinyon node that is configured in code. Registers <see cref="PinyonNode"/>, and each <see cref="CacheGroup"/>
+    /// with its name as the service key.
+    /// </summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="configure">Modifies the node's options.</param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    /// <remarks>
+    /// This overload does not read the application's configuration unless you call <see cref="PinyonBuilder.Bind"/>.
+    /// </remarks>
+    public static PinyonBuilder AddPinyon(this IServiceCollection services, Action<PinyonOptions> configure) =>
+        AddPinyonCore(services, key: null, configure);
+
+    /// <summary>
+    /// Adds a keyed Pinyon node that is configured in code, for an application with several nodes. Registers
+    /// <see cref="PinyonNode"/> under <paramref name="key"/>, and each <see cref="CacheGroup"/> under the service key
+    /// <c>KEY/NAME</c>.
+    /// </summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="key">The service key of the node.</param>
+    /// <param name="configure">Modifies the node's options.</param>
+    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
+    public static PinyonBuilder AddPinyon(
+        this IServiceCollection services, string key, Action<PinyonOptions> configure)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(key);
+        return AddPinyonCore(services, key, configure);
+    }
+
+    private static PinyonBuilder AddPinyonCore(IServiceCollection services, string? key, Action<PinyonOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentNullException.ThrowIfNull(configure);
+        var builder = new PinyonBuilder(services, key);
+        builder.Configure(configure);
+        if (services.Any(service => service.ServiceType == typeof(NodeSetup) && Equals(service.ServiceKey, key)))
+        {
+            return builder; // The node is already registered, so this call only adds to its options.
+        }
+
+        // The container disposes services in reverse order of creation. The peer port is therefore closed before the
+        // node is disposed, and the transport after it.
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
+        services.TryAddKeyedSingleton(KeyedService.AnyKey, static (provider, name) => ResolveGroup(provider, (string)name!));
+        services.AddSingleton(new NodeServiceKey(key));
+        services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateServiceDiscovery(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) =>
+            NodeFactory.CreatePeeringOptions(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) =>
+            new PeerTransport(provider.GetRequiredKeyedService<PeeringOptions>(name)));
+        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateGossip(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateNode(provider, (string?)name));
+        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreatePeerPort(provider, (string?)name));
+        services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<NodeHostedService>(key));
+        return builder.Configure(static options => options.MachineAddresses = OwnAddress.OfInterfaces);
+    }
+
+    private static CacheGroup ResolveGroup(IServiceProvider provider, string name)
+    {
+        int slash = name.IndexOf('/', StringComparison.Ordinal);
+        return slash > 0 && provider.GetKeyedService<PinyonNode>(name[..slash]) is { } node
+            ? node.GetGroup(name[(slash + 1)..])
+            : provider.GetRequiredService<PinyonNode>().GetGroup(name);
+    }
+}

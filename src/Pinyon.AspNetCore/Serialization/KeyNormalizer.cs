@@ -1,0 +1,45 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+using Pinyon.Entries;
+using Pinyon.Peers;
+using Pinyon.Text;
+
+namespace Pinyon.AspNetCore.Serialization;
+
+/// <summary>
+/// Converts arbitrary strings, which the .NET caching interfaces allow, to valid cache keys and tags.
+/// </summary>
+/// <remarks>A string that is empty, too long or not valid Unicode is replaced by its SHA-256 hash.</remarks>
+internal static class KeyNormalizer
+{
+    /// <summary>
+    /// The first byte of a hashed key. Valid UTF-8 never contains this byte, so a hashed key cannot collide with an
+    /// ordinary key.
+    /// </summary>
+    private const byte HashedKeyPrefix = 0xFF;
+
+    public static CacheKey ToKey(string key) =>
+        IsValid(key, CacheKey.MaxLength) ? new(Encoding.UTF8.GetBytes(key)) : new((byte[])[HashedKeyPrefix, .. ComputeHash(key)]);
+
+    public static string ToTag(string tag)
+    {
+        ArgumentNullException.ThrowIfNull(tag);
+        return IsValid(tag, PeerItem.MaxTagLength) && tag[0] != '\0' ? tag : Convert.ToHexString(ComputeHash(tag));
+    }
+
+    /// <summary>
+    /// Converts the distinct <paramref name="tags"/> to valid tags. If there are more tags than an entry can have,
+    /// returns a wildcard tag instead, so that removing any tag invalidates the entry.
+    /// </summary>
+    public static string[] ToTags(IEnumerable<string> tags)
+    {
+        string[] distinctTags = [.. tags.Distinct(StringComparer.Ordinal).Take(PeerItem.MaxTags + 1).Select(ToTag)];
+        return distinctTags.Length > PeerItem.MaxTags ? [TagList.Any] : distinctTags;
+    }
+
+    private static bool IsValid(string text, int maxBytes) =>
+        text.Length > 0 && Encoding.UTF8.GetByteCount(text) <= maxBytes && StrictUtf8.GetValidationError(text) is null;
+
+    private static byte[] ComputeHash(string text) => SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan()));
+}

@@ -1,0 +1,97 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Text;
+
+namespace Pinyon.AspNetCore.Serialization;
+
+/// <summary>Selects the serializer for each type of cached value, and caches the selection.</summary>
+/// <remarks>
+/// The first of these that applies is used:
+/// <list type="number">
+/// <item>A registered <see cref="IHybridCacheSerializer{T}"/> service.</item>
+/// <item>For strings, UTF-8; for byte arrays, the bytes themselves.</item>
+/// <item>The registered <see cref="IHybridCacheSerializerFactory"/> services, starting with the last one
+/// registered.</item>
+/// <item>JSON.</item>
+/// </list>
+/// </remarks>
+internal sealed class ValueCodecProvider(IServiceProvider services)
+{
+    /// <summary>
+    /// The service key under which JSON serializer options and contexts are registered. Microsoft's HybridCache
+    /// implementation looks up its options under the same key.
+    /// </summary>
+    public static readonly Type JsonServiceKey = typeof(IHybridCacheSerializer<>);
+
+    private readonly ConcurrentDictionary<Type, object> _codecs = new();
+    private readonly JsonSerializerOptions _defaultJsonOptions = FindJsonOptions(services, JsonServiceKey) ?? FreezeWithResolver(new()
+    {
+        IncludeFields = true, // Value tuples have only fields, and would otherwise be serialized as empty objects.
+    });
+
+    public ValueCodec<T> GetCodec<T>() =>
+        (ValueCodec<T>)_codecs.GetOrAdd(typeof(T), static (_, codecs) => codecs.CreateCodec<T>(), this);
+
+    private static JsonSerializerOptions? FindJsonOptions(IServiceProvider services, Type key) =>
+        services.GetKeyedService<JsonSerializerOptions>(key) is { } registered ? FreezeWithResolver(new(registered)) : null;
+
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimming turns the switch off.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Native AOT turns the switch off.")]
+    private static JsonSerializerOptions FreezeWithResolver(JsonSerializerOptions options)
+    {
+        options.TypeInfoResolver ??= JsonSerializer.IsReflectionEnabledByDefault
+            ? new DefaultJsonTypeInfoResolver()
+            : JsonTypeInfoResolver.Combine();
+        options.MakeReadOnly();
+        return options;
+    }
+
+    // Identify the format by the serializer's simple type name. The assembly-qualified name contains a version, which
+    // changes with every release.
+    private static ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
+        new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)));
+
+    private object CreateCodec<T>()
+    {
+        if (services.GetService<IHybridCacheSerializer<T>>() is { } registered) return CreateCustomCodec(registered);
+        if (typeof(T) == typeof(string))
+        {
+            return new ValueCodec<string>(
+                "text",
+                static (text, target) => target.Write(StrictUtf8.GetBytes(text)),
+                static bytes => Encoding.UTF8.GetString(bytes.Span));
+        }
+
+        if (typeof(T) == typeof(byte[]))
+        {
+            return new ValueCodec<byte[]>("bytes", static (all, target) => target.Write(all), static b => b.ToArray());
+        }
+
+        foreach (var factory in services.GetServices<IHybridCacheSerializerFactory>().Reverse())
+        {
+            if (factory.TryCreateSerializer(out IHybridCacheSerializer<T>? serializer)) return CreateCustomCodec(serializer);
+        }
+
+        JsonSerializerContext? generated = services.GetKeyedServices<JsonSerializerContext>(JsonServiceKey)
+            .LastOrDefault(static context => context.GetTypeInfo(typeof(T)) is not null);
+        return CreateJsonCodec<T>(FindJsonOptions(services, typeof(IHybridCacheSerializer<T>)) ?? generated?.Options ?? _defaultJsonOptions);
+    }
+
+    // The JSON type information is looked up on each use, so an unsupported type fails when a value is written, like
+    // any other serialization error.
+    private static ValueCodec<T> CreateJsonCodec<T>(JsonSerializerOptions options) => new(
+        "json",
+        (value, target) =>
+        {
+            using var writer = new Utf8JsonWriter(target);
+            JsonSerializer.Serialize(writer, value, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
+        },
+        bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!);
+}

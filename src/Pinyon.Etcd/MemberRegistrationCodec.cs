@@ -1,0 +1,71 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using Google.Protobuf;
+
+namespace Pinyon.Etcd;
+
+/// <summary>
+/// Converts between members and their registrations in etcd. Each member has one etcd key, whose value is a JSON
+/// object.
+/// </summary>
+/// <remarks>
+/// <code>
+///   /pinyon/pinyon/members/node1    {"address":"10.0.0.1:7946","runId":"8f3a…","state":"Alive","protocol":1}
+/// </code>
+/// Unknown JSON properties are ignored, so members that run different versions can read each other's registrations.
+/// </remarks>
+/// <param name="cluster">The name of the cluster, which is part of every key.</param>
+internal sealed class MemberRegistrationCodec(string cluster)
+{
+    private readonly string _prefix = $"/pinyon/{cluster}/members/";
+
+    /// <summary>The prefix of the etcd keys of all members in the cluster.</summary>
+    public ByteString KeyPrefix => ByteString.CopyFromUtf8(_prefix);
+
+    public ByteString GetKey(Member member) => ByteString.CopyFromUtf8(_prefix + member.Name);
+
+    public string GetMemberName(ByteString key) => key.ToStringUtf8()[_prefix.Length..];
+
+    public static ByteString Serialize(Member member, MemberState state) =>
+        ByteString.CopyFrom(JsonSerializer.SerializeToUtf8Bytes(
+            new MemberRegistration
+            {
+                Address = member.Address.ToString(),
+                Weight = member.Weight,
+                RunId = member.RunId.ToString("x16"),
+                State = state,
+                Zone = member.Zone,
+                Protocol = member.ProtocolVersion,
+                ClientEndpoints = member.ClientEndpoints.ToDictionary(endpoint => endpoint.Key, endpoint => endpoint.Value.ToString()),
+            },
+            MemberRegistrationJsonContext.Default.MemberRegistration));
+
+    /// <summary>Parses the JSON value of a member's etcd registration.</summary>
+    /// <returns>The member, or null if the value is not a valid registration.</returns>
+    public static Member? Deserialize(string name, ByteString value)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(value.Span, MemberRegistrationJsonContext.Default.MemberRegistration) is { } entry
+                ? new Member(name, entry.Address, entry.Weight)
+                {
+                    RunId = Convert.ToUInt64(entry.RunId, 16),
+                    State = entry.State is MemberState.Suspect ? MemberState.Alive : entry.State,
+                    Zone = entry.Zone,
+                    ProtocolVersion = entry.Protocol,
+                    ClientEndpoints = ParseClientEndpoints(entry),
+                }
+                : null;
+        }
+        catch (Exception exception) when (exception is JsonException or ArgumentException or FormatException
+            or OverflowException)
+        {
+            return null;
+        }
+    }
+
+    private static ImmutableSortedDictionary<string, HostPort> ParseClientEndpoints(MemberRegistration entry) =>
+        entry.ClientEndpoints.ToImmutableSortedDictionary(endpoint => endpoint.Key, endpoint => HostPort.TryParse(endpoint.Value, out HostPort address)
+            ? address
+            : throw new FormatException());
+}

@@ -1,0 +1,68 @@
+using Pinyon.AspNetCore.Distributed;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.FusionCache;
+using ZiggyCreatures.Caching.Fusion;
+
+namespace Pinyon;
+
+/// <summary>Extension methods that configure FusionCache to use the application's Pinyon cluster.</summary>
+public static class PinyonFusionCacheBuilderExtensions
+{
+    private static readonly TimeSpan DefaultMaxLockTime = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// Configures a FusionCache instance to use Pinyon as its distributed cache (L2), backplane and distributed locker.
+    /// </summary>
+    /// <remarks>
+    /// The application must register a node with <c>AddPinyon</c>, and the FusionCache instance needs a serializer.
+    /// </remarks>
+    /// <param name="builder">
+    /// The builder of the FusionCache instance. Caches with different names share neither entries nor locks.
+    /// </param>
+    /// <param name="group">
+    /// The name of the Pinyon group that stores the entries and locks. By default the group has one replica, because
+    /// FusionCache stores a tag's invalidation as an entry, which must survive the loss of one member.
+    /// </param>
+    /// <param name="node">The service key of the Pinyon node, if the application registers several nodes.</param>
+    /// <param name="maxLockTime">
+    /// The maximum time for which a distributed lock is held: up to one day, default 30 seconds. A higher value
+    /// prevents slow factories from running twice, but makes callers wait longer when a factory hangs.
+    /// </param>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddPinyon();
+    /// builder.Services.AddFusionCache().WithSystemTextJsonSerializer().WithPinyon();
+    /// </code>
+    /// </example>
+    public static IFusionCacheBuilder WithPinyon(
+        this IFusionCacheBuilder builder, string group = "fusion", string? node = null, TimeSpan? maxLockTime = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        TimeSpan lockTime = maxLockTime ?? DefaultMaxLockTime;
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(lockTime, TimeSpan.Zero, nameof(maxLockTime));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(lockTime, TimeSpan.FromDays(1), nameof(maxLockTime));
+
+        var groupReference = new GroupReference(node, group);
+        groupReference.AddTo(builder.Services, static options =>
+        {
+            options.EnableNearCache = false;
+            options.ReplicaCount = 1;
+        });
+
+        // Subscribe to the backplane synchronously. Subscribing needs no network I/O, and doing it in the background
+        // would leave a short window in which notifications are missed.
+        builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
+        return builder
+            .WithDistributedCache(services => groupReference.CreateDistributedCache(services, CreateKeyPrefix(builder.CacheName)))
+            .WithBackplane(services => new ClusterBackplane(
+                groupReference.GetNode(services).Channels, CreateKeyPrefix(group), groupReference.GetRequestTimeout(services), services.GetTimeProvider()))
+            .WithDistributedLocker(services => new ClusterLocker(
+                groupReference.GetGroup(services), $"lock:{CreateKeyPrefix(builder.CacheName)}", lockTime, services.GetTimeProvider()));
+    }
+
+    /// <summary>
+    /// Builds a key prefix from a cache or group name. The name is URL-escaped, so it cannot contain braces, which
+    /// would form a hash tag, or a colon, which ends the prefix.
+    /// </summary>
+    private static string CreateKeyPrefix(string name) => $"/{Uri.EscapeDataString(name)}:";
+}

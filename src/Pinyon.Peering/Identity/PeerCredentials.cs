@@ -1,0 +1,41 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+
+namespace Pinyon.Peering.Identity;
+
+/// <summary>
+/// An immutable pair of this node's TLS certificate and the rules for validating other members' certificates.
+/// </summary>
+/// <param name="localCertificate">This node's certificate.</param>
+/// <param name="authorities">The cluster's CA certificates. Empty if the cluster uses a shared secret.</param>
+internal abstract class PeerCredentials(SslStreamCertificateContext localCertificate, X509Certificate2Collection authorities)
+{
+    public SslStreamCertificateContext LocalCertificate => localCertificate;
+
+    /// <summary>
+    /// Creates the policy with which .NET builds a remote certificate's chain before <see cref="GetVerifiedNames"/> is called.
+    /// The policy trusts only the cluster's CAs.
+    /// </summary>
+    public X509ChainPolicy CreateChainPolicy()
+    {
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            // An untrusted certificate must not cause this node to contact other hosts.
+            DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.AddRange(authorities);
+        return policy;
+    }
+
+    /// <summary>Validates a remote certificate and returns the member names that it authenticates.</summary>
+    /// <param name="certificate">
+    /// The remote certificate. TLS has already verified that the peer has its private key.
+    /// </param>
+    /// <param name="chain">The certificate's chain, built with the policy from <see cref="CreateChainPolicy"/>.</param>
+    /// <exception cref="System.Security.Authentication.AuthenticationException">
+    /// The certificate does not belong to a member. The message is a phrase intended to be appended to another message.
+    /// </exception>
+    public abstract IReadOnlyList<string> GetVerifiedNames(X509Certificate2 certificate, X509Chain chain);
+}

@@ -1,0 +1,74 @@
+namespace Pinyon.Peering.Port;
+
+/// <summary>
+/// Limits the total number of concurrent gRPC calls across all bulk connections, and shares the limit fairly.
+/// </summary>
+/// <remarks>
+/// When the limit is reached, a connection that already has its fair share cannot start another call until one of its
+/// own calls completes. A new connection can therefore always start its first call, even if thousands of other
+/// connections are busy.
+/// </remarks>
+/// <param name="maxCalls">The total number of calls at which connections are restricted to their fair share.</param>
+internal sealed class BulkCallLimiter(int maxCalls)
+{
+    /// <summary>The maximum number of concurrent calls on one HTTP/2 connection.</summary>
+    public const int MaxCallsPerConnection = 1_000;
+
+    private readonly int _maxCalls = maxCalls;
+    private int _activeCalls;
+    private int _connections;
+
+    /// <summary>
+    /// Registers a new connection and returns its quota. Dispose the quota when the connection closes.
+    /// </summary>
+    public ConnectionQuota AddConnection()
+    {
+        Interlocked.Increment(ref _connections);
+        return new ConnectionQuota(this);
+    }
+
+    /// <summary>Counts the concurrent calls of one connection against the shared limit.</summary>
+    internal sealed class ConnectionQuota(BulkCallLimiter limiter) : IDisposable
+    {
+        private int _activeCalls;
+        private TaskCompletionSource? _released;
+
+        /// <summary>
+        /// Whether this connection may start another call, because either the total is below the limit or the
+        /// connection is below its fair share.
+        /// </summary>
+        public bool HasPermit => Volatile.Read(ref limiter._activeCalls) < limiter._maxCalls
+            || Volatile.Read(ref _activeCalls) < Math.Max(1, limiter._maxCalls / limiter._connections);
+
+        /// <summary>Waits until this connection may start another call. Only one caller may wait at a time.</summary>
+        public async ValueTask WaitAsync()
+        {
+            while (!HasPermit)
+            {
+                var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                Interlocked.Exchange(ref _released, released);
+                if (!HasPermit) await released.Task;
+            }
+        }
+
+        /// <summary>Records that a call has started on this connection.</summary>
+        public void Acquire()
+        {
+            Interlocked.Increment(ref _activeCalls);
+            Interlocked.Increment(ref limiter._activeCalls);
+        }
+
+        /// <summary>Records that a call has completed, and wakes the caller of <see cref="WaitAsync"/>.</summary>
+        public void Release()
+        {
+            Interlocked.Decrement(ref _activeCalls);
+            Interlocked.Decrement(ref limiter._activeCalls);
+            Interlocked.Exchange(ref _released, null)?.TrySetResult();
+        }
+
+        /// <summary>
+        /// Unregisters the closed connection. Calls that are still running count against the limit until they complete.
+        /// </summary>
+        public void Dispose() => Interlocked.Decrement(ref limiter._connections);
+    }
+}

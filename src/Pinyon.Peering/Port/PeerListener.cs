@@ -1,0 +1,293 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Threading.Channels;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Pinyon.Peering.Identity;
+using Pinyon.Peering.Lanes.Serving;
+using Pinyon.Peering.Lanes.Sockets;
+
+namespace Pinyon.Peering.Port;
+
+/// <summary>
+/// Accepts connections on the peer port and detects their protocol. It serves framed peer connections itself, and
+/// passes HTTP/2 connections to Kestrel.
+/// </summary>
+/// <remarks>
+/// <para>
+/// One dedicated thread accepts connections and drives their handshakes, including TLS, until the protocol is known.
+/// The thread never blocks on a single connection, so silent clients do not delay others.
+/// </para>
+/// <para>
+/// Any failure on a connection, even running out of threads or file descriptors, closes only that connection.
+/// </para>
+/// </remarks>
+internal sealed class PeerListener : IConnectionListener
+{
+    /// <summary>
+    /// The maximum number of connections that are accepted in a row before the pending handshakes are serviced again.
+    /// </summary>
+    private const int MaxAcceptBatch = 100;
+
+    /// <summary>
+    /// The maximum number of attempts to start a thread for a member's connection. Each retry first closes an
+    /// unauthenticated connection, but other code may take the thread that this frees.
+    /// </summary>
+    private const int MaxThreadStartAttempts = 5;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// How long the listener pauses between polls when many connections are pending. Each poll then costs about 100 µs,
+    /// so it pays to let events accumulate.
+    /// </summary>
+    private static readonly TimeSpan OverloadPause = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>
+    /// How long a new connection may take to authenticate and reveal its protocol before it is closed.
+    /// </summary>
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
+
+    // The limit for peer connections and, separately, for pending connections. Exceeding it closes the oldest one. A
+    // member completes its handshake in milliseconds, so its pending connection is never the oldest.
+    private readonly int _maxConnections;
+    private readonly Func<EndPoint?, bool> _isMember;
+    private readonly PeerPortContext _context;
+    private readonly PeerIdentity? _identity;
+    private readonly Socket _listenSocket;
+    private readonly SocketConnectionContextFactory _connectionFactory;
+    private readonly OrderedDictionary<Socket, PendingConnection> _pending = [];
+    private readonly PeerPortLimiter<ServerConnectionDriver> _peerConnections;
+    private readonly Channel<ConnectionContext> _http2Connections;
+    private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ManualResetEventSlim _closing = new();
+
+    /// <summary>Starts listening and starts the thread that accepts connections.</summary>
+    /// <param name="endpoint">The address to listen on.</param>
+    /// <param name="context">The services that handle requests on peer connections.</param>
+    /// <param name="options">Provides the TLS identity and the connection limit.</param>
+    /// <param name="isMember">
+    /// Returns whether a remote address belongs to a member, whose connections have priority.
+    /// </param>
+    /// <param name="listenSocket">A socket that is already listening on the endpoint, or null to create one.</param>
+    public PeerListener(
+        IPEndPoint endpoint, PeerPortContext context, PeeringOptions options,
+        Func<EndPoint?, bool> isMember, Socket? listenSocket = null)
+    {
+        _context = context;
+        _identity = options.Identity;
+        _maxConnections = options.MaxConnections;
+        _isMember = isMember;
+        _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(_maxConnections, connection => isMember(connection.RemoteEndPoint));
+        _http2Connections = Channel.CreateBounded<ConnectionContext>(_maxConnections);
+        _listenSocket = listenSocket ?? Listen(endpoint);
+        _listenSocket.Blocking = false;
+        _connectionFactory = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(), context.Logger);
+        EndPoint = _listenSocket.LocalEndPoint!;
+        new Thread(Run) { Name = "pinyon listener", IsBackground = true }.UnsafeStart();
+    }
+
+    public EndPoint EndPoint { get; }
+
+    /// <summary>The number of accepted connections whose handshake has not finished.</summary>
+    public int PendingConnectionCount => _pending.Count;
+
+    /// <summary>The number of open peer connections.</summary>
+    public int PeerConnectionCount => _peerConnections.Count;
+
+    /// <summary>
+    /// The function that starts a peer connection's reading thread. It throws if the system cannot create another
+    /// thread.
+    /// </summary>
+    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
+
+    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        while (await _http2Connections.Reader.WaitToReadAsync(cancellationToken))
+        {
+            if (_http2Connections.Reader.TryRead(out ConnectionContext? http2Connection))
+            {
+                return http2Connection;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Stops accepting connections, closes all peer connections and waits for their threads to finish.
+    /// </summary>
+    public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
+    {
+        _closing.Set();
+        await _closed.Task;
+        ServerConnectionDriver[] connections = _peerConnections.ToArray();
+        Array.ForEach(connections, static connection => connection.Dispose());
+        await Task.WhenAll(connections.Select(static connection => connection.Completion));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await UnbindAsync();
+        _connectionFactory.Dispose();
+    }
+
+    private static Socket Listen(IPEndPoint endpoint)
+    {
+        try
+        {
+            Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+            listener.Listen();
+            return listener;
+        }
+        catch (SocketException exception) when (exception.SocketErrorCode is SocketError.AddressAlreadyInUse)
+        {
+            throw new AddressInUseException(exception.Message, exception);
+        }
+    }
+
+    private void Run()
+    {
+        while (!_closing.IsSet)
+        {
+            try
+            {
+                PollSockets();
+                if (_pending.Count > MaxAcceptBatch) _closing.Wait(OverloadPause);
+            }
+            catch (Exception exception)
+            {
+                // The process is probably out of file descriptors or memory. Close the oldest pending connection to
+                // free some, and retry after a pause.
+                IdentityLog.ConnectionRejected(_context.Logger, null, exception.Message);
+                if (_pending.Count > 0) Close(_pending.GetAt(0).Value);
+                _closing.Wait(PollInterval);
+            }
+        }
+
+        _listenSocket.Dispose();
+        foreach (PendingConnection pending in _pending.Values) pending.Dispose();
+        _http2Connections.Writer.TryComplete();
+        _closed.TrySetResult();
+    }
+
+    private void PollSockets()
+    {
+        List<Socket> ready = [_listenSocket, .. _pending.Keys];
+        Socket.Select(ready, null, null, PollInterval);
+        foreach (Socket socket in ready)
+        {
+            if (socket != _listenSocket) ContinueHandshake(_pending[socket]);
+        }
+
+        if (ready.Contains(_listenSocket)) Accept();
+        while (_pending.Count > 0 && ShouldEvict(_pending.GetAt(0).Value)) Close(_pending.GetAt(0).Value);
+    }
+
+    private bool ShouldEvict(PendingConnection oldest) =>
+        _pending.Count > _maxConnections || _context.Time.GetElapsedTime(oldest.AcceptedAt) > HandshakeTimeout;
+
+    private void Accept()
+    {
+        int count = 0;
+        do
+        {
+            Socket socket = _listenSocket.Accept();
+            try
+            {
+                _pending.Add(socket, new PendingConnection(socket, _identity, _context.Time.GetTimestamp()));
+            }
+            catch (SocketException)
+            {
+                socket.Dispose(); // The client has already disconnected.
+            }
+        }
+        while (++count < MaxAcceptBatch && _listenSocket.Poll(TimeSpan.Zero, SelectMode.SelectRead));
+    }
+
+    private void ContinueHandshake(PendingConnection pending)
+    {
+        try
+        {
+            DetectedProtocol protocol = pending.ContinueHandshake();
+            if (protocol is DetectedProtocol.Unknown) return;
+            if (protocol is DetectedProtocol.PeerConnection) OpenPeerConnection(pending);
+            if (protocol is DetectedProtocol.Http2) PassToKestrel(pending);
+            if (protocol is DetectedProtocol.Closed) pending.Dispose();
+        }
+        catch (Exception exception)
+        {
+            IdentityLog.ConnectionRejected(_context.Logger, pending.RemoteEndPoint, exception.Message);
+            _context.Closed.Add(1);
+            pending.Dispose();
+        }
+
+        _pending.Remove(pending.Socket);
+    }
+
+    private void OpenPeerConnection(PendingConnection pending)
+    {
+        var connection = new ServerConnectionDriver(_context, pending.Stream, pending.InitialBytes) { RemoteEndPoint = pending.RemoteEndPoint };
+        if (_peerConnections.Admit(connection) is { } evicted) Close(evicted);
+        _ = connection.Completion.ContinueWith(
+            _ => _peerConnections.Release(connection),
+            CancellationToken.None,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+        Start(connection);
+    }
+
+    /// <summary>
+    /// Starts a connection's reading thread. If no thread can be created for a member's connection, closes
+    /// unauthenticated connections to free theirs.
+    /// </summary>
+    private void Start(ServerConnectionDriver connection)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                connection.Start(StartThread);
+                return;
+            }
+            catch
+            {
+                bool mayEvict = attempt < MaxThreadStartAttempts && _isMember(connection.RemoteEndPoint);
+                if (mayEvict && _peerConnections.EvictUnauthenticated() is { } unauthenticated)
+                {
+                    Close(unauthenticated);
+                    _closing.Wait(OverloadPause); // Give the closed connection's thread time to exit.
+                    continue;
+                }
+
+                _peerConnections.Release(connection);
+                connection.Dispose();
+                throw;
+            }
+        }
+    }
+
+    private void PassToKestrel(PendingConnection pending)
+    {
+        pending.Socket.NoDelay = true;
+        ConnectionContext http2Connection = pending.IsPlaintext
+            ? _connectionFactory.Create(pending.Socket)
+            : new StreamConnection(pending.Stream, pending.RemoteEndPoint);
+        if (_http2Connections.Writer.TryWrite(http2Connection)) return;
+        _context.Closed.Add(1);
+        pending.Dispose();
+    }
+
+    private void Close(ServerConnectionDriver connection)
+    {
+        _context.Closed.Add(1);
+        connection.Dispose();
+    }
+
+    private void Close(PendingConnection pending)
+    {
+        _pending.Remove(pending.Socket);
+        _context.Closed.Add(1);
+        pending.Dispose();
+    }
+}

@@ -1,0 +1,84 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+
+namespace Pinyon.Peering.Port;
+
+/// <summary>
+/// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
+/// reset attack is detected.
+/// </summary>
+/// <remarks>
+/// Kestrel queues every call to the thread pool as soon as it reads the call, and one read can contain a thousand
+/// calls. This reader yields to the same queue after each call, so that calls from other connections are interleaved.
+/// It also waits while the limit on concurrent calls is reached.
+/// </remarks>
+/// <param name="transport">The underlying connection.</param>
+/// <param name="callQuota">The connection's quota of concurrent calls.</param>
+/// <param name="resetGuard">The guard that closes the connection if the client resets too many calls.</param>
+internal sealed class ThrottledHttp2Transport(IDuplexPipe transport, BulkCallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
+    : PipeReader, IDuplexPipe
+{
+    private readonly PipeReader _input = transport.Input;
+    private readonly Http2FrameScanner _scanner = new(resetGuard);
+    private ReadOnlySequence<byte> _exposed;
+    private long _consumed; // The number of bytes that Kestrel has consumed.
+    private bool _hasWithheldCalls;
+
+    PipeReader IDuplexPipe.Input => this;
+
+    PipeWriter IDuplexPipe.Output => transport.Output;
+
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        if (_hasWithheldCalls) return ReadNextAsync(cancellationToken);
+        ValueTask<ReadResult> read = _input.ReadAsync(cancellationToken);
+        return read.IsCompletedSuccessfully ? new ValueTask<ReadResult>(Expose(read.Result)) : WaitAsync(read);
+    }
+
+    public override bool TryRead(out ReadResult result)
+    {
+        result = default;
+        bool isRead = !_hasWithheldCalls && _input.TryRead(out result);
+        if (isRead) result = Expose(result);
+        return isRead;
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        _consumed += _exposed.Slice(0, consumed).Length;
+        _exposed = default;
+        _input.AdvanceTo(consumed, examined);
+    }
+
+    public override void CancelPendingRead() => _input.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => _input.Complete(exception);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> WaitAsync(ValueTask<ReadResult> read) => Expose(await read);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> ReadNextAsync(CancellationToken cancellationToken)
+    {
+        await Task.Yield();
+        await callQuota.WaitAsync();
+        _scanner.PendingCallOffsets.Dequeue(); // Release the next call to Kestrel.
+        return Expose(await _input.ReadAsync(cancellationToken));
+    }
+
+    private ReadResult Expose(ReadResult result)
+    {
+        ReadOnlySequence<byte> buffer = result.Buffer;
+        foreach (ReadOnlyMemory<byte> part in buffer.Slice(_scanner.Position - _consumed)) _scanner.Scan(part.Span);
+        if (resetGuard.IsClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
+
+        // Release the first newly arrived call without yielding, if the connection's quota allows another call.
+        if (!_hasWithheldCalls && callQuota.HasPermit) _scanner.PendingCallOffsets.TryDequeue(out _);
+        _hasWithheldCalls = _scanner.PendingCallOffsets.TryPeek(out long next);
+        _exposed = _hasWithheldCalls ? buffer.Slice(0, next - _consumed) : buffer;
+        return _hasWithheldCalls ? new ReadResult(_exposed, result.IsCanceled, isCompleted: false) : result;
+    }
+}

@@ -1,0 +1,57 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Pinyon.Peering.Identity;
+using Pinyon.Server.Configuration.Values;
+
+namespace Pinyon.Server.Access;
+
+/// <summary>
+/// Provides the TLS certificate of the server's HTTP endpoints. The certificate files are reloaded every second, so new
+/// connections use a renewed certificate without a restart.
+/// </summary>
+internal sealed class HttpsCertificateProvider : IDisposable
+{
+    // TLS 1.2 remains enabled for .NET clients on older, still supported versions of Windows. OpenSSL has had TLS 1.3
+    // since 2018, but Windows has it only since Windows 11 and Server 2022.
+#pragma warning disable CA5398
+    private const SslProtocols Protocols = SslProtocols.Tls12 | SslProtocols.Tls13;
+#pragma warning restore CA5398
+
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly FileReloader<SslStreamCertificateContext> _certificate;
+
+    /// <summary>Loads the certificate and starts polling its files for changes.</summary>
+    /// <param name="files">The paths of the PEM files with the certificate and its private key.</param>
+    /// <param name="logger">Receives one message each time the files change.</param>
+    /// <param name="time">The clock for the reload timer.</param>
+    /// <exception cref="InvalidDataException">
+    /// The files cannot be read, or do not contain a valid certificate and key.
+    /// </exception>
+    public HttpsCertificateProvider(HttpCertificateFiles files, ILogger logger, TimeProvider time) =>
+        _certificate = new FileReloader<SslStreamCertificateContext>(
+            [files.Certificate, files.Key],
+            SmallFile.Load,
+            contents => PemCertificate.Read(contents[0], contents[1]),
+            logger,
+            time);
+
+    /// <summary>
+    /// Enables HTTPS on a Kestrel endpoint, using the most recently loaded certificate for each new connection.
+    /// </summary>
+    public void ConfigureEndpoint(ListenOptions listen) => listen.UseHttps(new TlsHandshakeCallbackOptions
+    {
+        OnConnection = _ => new ValueTask<SslServerAuthenticationOptions>(new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = _certificate.Current,
+            EnabledSslProtocols = Protocols,
+            AllowRenegotiation = false,
+        }),
+        HandshakeTimeout = HandshakeTimeout,
+    });
+
+    /// <summary>Stops polling the certificate files.</summary>
+    public void Dispose() => _certificate.Dispose();
+}

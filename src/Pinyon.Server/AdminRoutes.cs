@@ -1,0 +1,51 @@
+using Pinyon.Server.Access;
+using Pinyon.Server.Admin;
+using Pinyon.Server.Http;
+using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Telemetry;
+
+namespace Pinyon.Server;
+
+/// <summary>
+/// The administrative HTTP routes: health, statistics, key explanation, graceful leave, metrics and the dashboard.
+/// </summary>
+/// <param name="node">The node that the routes report on.</param>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="connections">The limiter that tracks client connections, for the statistics.</param>
+/// <param name="bodies">The reader that tracks the memory of request bodies, for the statistics.</param>
+/// <param name="access">Determines the permissions of each request.</param>
+/// <param name="services">The server's services.</param>
+internal sealed class AdminRoutes(
+    PinyonNode node,
+    IReadOnlyDictionary<string, Keyspace> keyspaces,
+    ClientConnectionLimiter connections,
+    RequestBodyReader bodies,
+    TokenAuthenticator access,
+    IServiceProvider services)
+{
+    private const string RingMismatchMessage =
+        "Other nodes have used a different member list for 10 s. Reads can be stale: give every node the same list.";
+
+    public HttpRoute[] All =>
+    [
+        new("healthz", new HealthApi(CreateHealthReport, access).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+        new("statz", new StatisticsApi(CreateStatisticsReport).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+        new("explainz/", new ExplainApi(keyspaces).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+        new("leavez", new LeaveApi(access, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
+        .. MonitoringRoutes.Create(node, access, services),
+    ];
+
+    private IHostApplicationLifetime Lifetime => services.GetRequiredService<IHostApplicationLifetime>();
+
+    private HealthReport CreateHealthReport() => new(
+        "ready",
+        node.Self.Name,
+        node.Members.Length,
+        $"{node.RingChecksum:x16}",
+        node.HasRingMismatch ? RingMismatchMessage : null);
+
+    private StatisticsReport CreateStatisticsReport() => new(
+        node.Statistics,
+        keyspaces.ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
+        new ClientStatistics(connections.Count, connections.Evicted, connections.Refused, bodies.ReservedBytes));
+}

@@ -1,0 +1,31 @@
+using Pinyon.Server.Configuration;
+
+namespace Pinyon.Server;
+
+/// <summary>
+/// Logs a message once all expected members have joined the cluster. The message has springcache's exact wording,
+/// because scripts written for springcache wait for it.
+/// </summary>
+internal sealed partial class ExpectedMembersWatcher(PinyonNode node, ServerOptions options, ILogger<ExpectedMembersWatcher> logger)
+    : IServerTask
+{
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        if (GetMissingMembers(node.Membership.Current) is { Length: > 0 } missing) LogMissing(logger, missing);
+        await foreach (MembershipSnapshot snapshot in node.Membership.WatchAsync(cancellationToken))
+        {
+            if (GetMissingMembers(snapshot).Length > 0) continue;
+            LogComplete(logger);
+            return;
+        }
+    }
+
+    private string GetMissingMembers(MembershipSnapshot snapshot) => string.Join(", ", options.ExpectedMembers.Except(
+        snapshot.Members.Where(member => member.IsLive).Select(member => member.Name), StringComparer.Ordinal));
+
+    [LoggerMessage(1, LogLevel.Information, "Not registered yet: {Names}. This node serves requests without them.")]
+    private static partial void LogMissing(ILogger logger, string names);
+
+    [LoggerMessage(2, LogLevel.Information, "other servers are registered")]
+    private static partial void LogComplete(ILogger logger);
+}

@@ -1,0 +1,81 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+
+namespace Pinyon.Server.Http.Limits;
+
+/// <summary>
+/// Configures Kestrel to limit the number of client connections with a <see cref="ClientConnectionLimiter"/>, and to limit each
+/// connection's socket send buffer.
+/// </summary>
+internal static class ConnectionLimitSetup
+{
+    /// <summary>
+    /// The size of each connection's socket send buffer, in bytes. It bounds the kernel memory that a client can occupy
+    /// by not reading; by default, the kernel allows several megabytes per connection.
+    /// </summary>
+    public const int DefaultSendBufferSize = 64 << 10;
+
+    /// <summary>
+    /// The listen backlog: the maximum number of connections that wait to be accepted. It must cover all connections
+    /// that arrive while the process is paused, because a client that finds the backlog full retries only after 1, 3, 7
+    /// and 15 seconds.
+    /// </summary>
+    private const int Backlog = 4_096;
+
+    /// <summary>
+    /// Replaces Kestrel's socket transport with one that admits each connection through <paramref name="limiter"/>. The
+    /// connection's <see cref="ClientConnectionLimiter.Permit"/> is available to its requests as a feature.
+    /// </summary>
+    public static void AddConnectionLimit(this IServiceCollection services, ClientConnectionLimiter limiter)
+    {
+        services.Configure<SocketTransportOptions>(static options =>
+        {
+            options.CreateBoundListenSocket = CreateListenSocket;
+            options.Backlog = Backlog;
+        });
+        services.AddSingleton<SocketTransportFactory>();
+        services.AddSingleton<IConnectionListenerFactory>(provider => new LimitedConnectionListenerFactory(
+            provider.GetRequiredService<SocketTransportFactory>(),
+            limiter,
+            provider.GetRequiredService<ILogger<LimitedConnectionListener>>(),
+            provider.GetRequiredService<TimeProvider>()));
+    }
+
+    /// <summary>
+    /// Adds connection middleware that releases a connection's permit when the connection closes, and aborts
+    /// connections whose clients stop reading.
+    /// </summary>
+    public static void UseConnectionPermits(this ListenOptions listen) => listen.Use(next => async connection =>
+    {
+        using ClientConnectionLimiter.Permit? permit = connection.Features.Get<ClientConnectionLimiter.Permit>();
+        var time = listen.ApplicationServices.GetRequiredService<TimeProvider>();
+        var output = new WriteTimeoutPipe(connection, permit, time);
+        connection.Transport = output;
+        await next(connection);
+        await output.CloseAsync();
+    });
+
+    /// <summary>Sets the size of the socket send buffer for the connection of the current request, in bytes.</summary>
+    public static void SetSendBuffer(HttpContext context, int bytes)
+    {
+        try
+        {
+            context.Features.Get<IConnectionSocketFeature>()?.Socket.SendBufferSize = bytes;
+        }
+        catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
+        {
+            // The connection is already closed, so its buffer size no longer matters.
+        }
+    }
+
+    private static Socket CreateListenSocket(EndPoint endpoint)
+    {
+        Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+        listener.SendBufferSize = DefaultSendBufferSize; // Accepted connections inherit this setting.
+        return listener;
+    }
+}

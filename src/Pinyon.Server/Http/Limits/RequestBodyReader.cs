@@ -1,0 +1,189 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Primitives;
+
+namespace Pinyon.Server.Http.Limits;
+
+/// <summary>
+/// Reads HTTP request bodies into memory, enforcing a size limit per body and a memory budget for all in-flight bodies
+/// together.
+/// </summary>
+/// <remarks>
+/// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB
+/// and send ten bytes occupy only ten thousand small buffers. Small bodies count towards the budget but are always
+/// accepted, so that a few large, slow uploads cannot block all other requests.
+/// </remarks>
+internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimeProvider time)
+{
+    private const int InitialBufferSize = 4 << 10;
+
+    /// <summary>
+    /// A request body of up to this many bytes is always accepted, even when the memory budget for all bodies is
+    /// exhausted.
+    /// </summary>
+    private const int AlwaysAcceptedBytes = 16 << 10;
+
+    /// <summary>
+    /// The size in bytes from which a discarded buffer counts towards a forced garbage collection. Receiving this much
+    /// data takes longer than collecting the node's small managed heap.
+    /// </summary>
+    private const int LargeBufferSize = 8 << 20;
+
+    private long _reserved;
+    private long _discardedBytes;
+
+    /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
+    public long ReservedBytes => Interlocked.Read(ref _reserved);
+
+    /// <summary>
+    /// Reads the whole request body into memory, and then marks the connection as active so that it is not evicted.
+    /// </summary>
+    /// <exception cref="BadHttpRequestException">
+    /// The body is too large, arrives too slowly, exceeds the memory budget for all bodies, is compressed, or has
+    /// malformed chunks.
+    /// </exception>
+    public async ValueTask<RequestBody> ReadAsync(HttpContext context)
+    {
+        HttpRequest request = context.Request;
+        if (request.ContentLength > maxBytes)
+        {
+            throw TooLarge();
+        }
+
+        if (request.Headers.ContentEncoding is { Count: > 0 } encoding && !IsIdentityEncoding(encoding))
+        {
+            throw new BadHttpRequestException(
+                $"The body's encoding is {encoding}; send it without one.", StatusCodes.Status415UnsupportedMediaType);
+        }
+
+        var body = new RequestBody(this);
+        try
+        {
+            await FillAsync(context, body);
+            context.Features.Get<ClientConnectionLimiter.Permit>()?.MarkActive();
+            return body;
+        }
+        catch (IOException exception) when (exception is not (BadHttpRequestException or ConnectionResetException))
+        {
+            // Kestrel throws a plain IOException for some malformed chunks, such as a chunk size above 2 GB. Report it
+            // as a bad request.
+            body.Dispose();
+            throw new BadHttpRequestException("The body cannot be read: one of its chunks is malformed.", exception);
+        }
+        catch
+        {
+            body.Dispose();
+            throw;
+        }
+    }
+
+    public bool TryReserve(int bytes, int alreadyReserved)
+    {
+        long reserved = Interlocked.Add(ref _reserved, bytes);
+        if (reserved <= maxTotalBytes || alreadyReserved + bytes <= AlwaysAcceptedBytes)
+        {
+            return true;
+        }
+
+        Release(bytes);
+        return false;
+    }
+
+    public void Release(int bytes) => Interlocked.Add(ref _reserved, -bytes);
+
+    /// <summary>
+    /// Records that a body buffer has been discarded, and forces a garbage collection once the discarded large buffers
+    /// add up to a quarter of the budget. The garbage collector would otherwise let several times the budget
+    /// accumulate.
+    /// </summary>
+    public void OnBufferDiscarded(int bytes)
+    {
+        if (bytes < LargeBufferSize || Interlocked.Add(ref _discardedBytes, bytes) < maxTotalBytes / 4) return;
+        Interlocked.Exchange(ref _discardedBytes, 0);
+        GC.Collect();
+    }
+
+    private static bool IsIdentityEncoding(StringValues encoding) =>
+        encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));
+
+    private static void CancelRead(object? input)
+    {
+        try
+        {
+            ((PipeReader)input!).CancelPendingRead();
+        }
+        catch (Exception)
+        {
+            // The request has just completed, and Kestrel throws to say so. Ignore the exception, because it would
+            // terminate the process from a timer callback.
+        }
+    }
+
+    private async ValueTask FillAsync(HttpContext context, RequestBody body)
+    {
+        PipeReader input = context.Request.BodyReader;
+        long startTimestamp = time.GetTimestamp();
+        ITimer? timer = null; // Created on demand: most bodies arrive together with their headers and need no timeout.
+        try
+        {
+            ReadResult read;
+            do
+            {
+                ValueTask<ReadResult> next = input.ReadAsync(context.RequestAborted);
+                if (!next.IsCompleted)
+                {
+                    timer ??= time.CreateTimer(CancelRead, input, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                    TimeSpan remaining = TransferTimeout.ForSize(body.Bytes.Length) - time.GetElapsedTime(startTimestamp);
+                    timer.Change(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+                }
+
+                read = await next;
+                if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
+                Append(read.Buffer, context.Request, body);
+                input.AdvanceTo(read.Buffer.End);
+            }
+            while (!read.IsCompleted);
+        }
+        finally
+        {
+            // Wait for any running timer callback, which could otherwise cancel a read of the next request on this
+            // connection.
+            if (timer is not null) await timer.DisposeAsync();
+        }
+    }
+
+    private void Append(ReadOnlySequence<byte> bytes, HttpRequest request, RequestBody body)
+    {
+        while (!bytes.IsEmpty)
+        {
+            if (body.FreeSpace.IsEmpty) Grow(request, body);
+            ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, body.FreeSpace.Length));
+            next.CopyTo(body.FreeSpace.Span);
+            body.Advance((int)next.Length);
+            bytes = bytes.Slice(next.End);
+        }
+    }
+
+    /// <summary>
+    /// Enlarges a full body buffer so that it can hold at least one more byte. Throws if that exceeds the size limit or
+    /// the memory budget.
+    /// </summary>
+    private void Grow(HttpRequest request, RequestBody body)
+    {
+        int length = body.Bytes.Length;
+        if (length == maxBytes) throw TooLarge();
+
+        // Double the buffer, but do not exceed the request's Content-Length or the size limit.
+        long maxSize = Math.Min(request.ContentLength ?? maxBytes, maxBytes);
+        int size = (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), Math.Max(maxSize, length + 1));
+        if (!body.TryGrow(size))
+        {
+            throw new BadHttpRequestException(
+                "The node is busy with other large requests; send it again.", StatusCodes.Status503ServiceUnavailable);
+        }
+    }
+
+    private BadHttpRequestException TooLarge() =>
+        new($"A body has at most {maxBytes} bytes.", StatusCodes.Status413PayloadTooLarge);
+}

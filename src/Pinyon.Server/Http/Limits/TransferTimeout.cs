@@ -1,0 +1,17 @@
+namespace Pinyon.Server.Http.Limits;
+
+/// <summary>
+/// Computes how long a client may take to upload or download a value of a given size. The timeout prevents slow clients
+/// from occupying memory indefinitely.
+/// </summary>
+internal static class TransferTimeout
+{
+    /// <summary>
+    /// The minimum transfer rate that a client must sustain after the initial <see cref="GracePeriod"/>, in bytes per second.
+    /// </summary>
+    private const long MinBytesPerSecond = 1 << 20;
+
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(10);
+
+    public static TimeSpan ForSize(long bytes) => GracePeriod + TimeSpan.FromSeconds(bytes / (double)MinBytesPerSecond);
+}

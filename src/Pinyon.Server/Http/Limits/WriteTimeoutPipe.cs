@@ -1,0 +1,69 @@
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+
+namespace Pinyon.Server.Http.Limits;
+
+/// <summary>
+/// Wraps the output of a client connection, and aborts the connection if the client stops reading for too long.
+/// </summary>
+/// <remarks>
+/// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle and can be
+/// evicted for a new connection. If the wait times out, the connection is aborted. The same applies to sending the last
+/// bytes when the connection is closed.
+/// </remarks>
+internal sealed class WriteTimeoutPipe(ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
+    : PipeWriter, IDuplexPipe
+{
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(60);
+
+    private readonly PipeWriter _output = connection.Transport.Output;
+
+    public PipeReader Input { get; } = connection.Transport.Input;
+
+    public PipeWriter Output => this;
+
+    public override bool CanGetUnflushedBytes => _output.CanGetUnflushedBytes;
+
+    public override long UnflushedBytes => _output.UnflushedBytes;
+
+    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+    {
+        ValueTask<FlushResult> flush = _output.FlushAsync(cancellationToken);
+        return flush.IsCompleted ? flush : WaitAsync(flush);
+    }
+
+    /// <summary>
+    /// Sends any remaining output and closes the connection. Aborts the connection if the client does not read the
+    /// output in time.
+    /// </summary>
+    public async Task CloseAsync()
+    {
+        using ITimer timeout = StartTimeout();
+        await connection.DisposeAsync();
+    }
+
+    public override Memory<byte> GetMemory(int sizeHint = 0) => _output.GetMemory(sizeHint);
+
+    public override Span<byte> GetSpan(int sizeHint = 0) => _output.GetSpan(sizeHint);
+
+    public override void Advance(int bytes) => _output.Advance(bytes);
+
+    public override void CancelPendingFlush() => _output.CancelPendingFlush();
+
+    public override void Complete(Exception? exception = null) => _output.Complete(exception);
+
+    private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> flush)
+    {
+        using ITimer timeout = StartTimeout();
+        return await flush;
+    }
+
+    private ITimer StartTimeout()
+    {
+        // Marking the connection active and then idle moves it to the back of the eviction queue, which protects a
+        // client that is still reading.
+        permit?.MarkActive();
+        permit?.MarkIdle();
+        return time.CreateTimer(_ => connection.Abort(), state: null, WriteTimeout, Timeout.InfiniteTimeSpan);
+    }
+}

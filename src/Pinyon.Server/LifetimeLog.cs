@@ -1,0 +1,87 @@
+using System.Net;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Table;
+using Pinyon.Server.Configuration.Values;
+
+namespace Pinyon.Server;
+
+/// <summary>
+/// Logs the startup and shutdown of the server, including its endpoints and any configuration warnings. Membership
+/// changes are logged by the node itself.
+/// </summary>
+internal sealed partial class LifetimeLog(
+    PinyonNode node, ServerOptions options, ILoggerFactory loggers) : IHostedLifecycleService
+{
+    // Use a short log category, so that these lines fit in 100 columns even when they are prefixed with a node name.
+    private readonly ILogger _logger = loggers.CreateLogger("Pinyon");
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (options.Translation is { } translation) LogTranslation(_logger, translation);
+        foreach (string warning in options.Warnings) LogWarning(_logger, warning);
+        return Task.CompletedTask;
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>
+    /// Logs that the server is ready, once all of its endpoints are listening. Warns if bearer tokens would cross the
+    /// network unencrypted.
+    /// </summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        bool isEncrypted = options.HttpSecurity.Certificate is not null;
+        LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
+        BindAddress exposedAddress = IPAddress.IsLoopback(options.Http.Address) ? options.ApiPort ?? options.Http : options.Http;
+        bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
+        if (hasUnencryptedTokens && !IPAddress.IsLoopback(exposedAddress.Address))
+        {
+            LogUnencryptedTokens(_logger, exposedAddress, Settings.HttpCert.Flag, Settings.HttpKey.Flag);
+        }
+
+        if (options.ApiPort is { } api) LogApiPort(_logger, api);
+        LogMembers(_logger, node.Members.Length, node.RingChecksum, options.MemoryBytes >> 20);
+        return Task.CompletedTask;
+    }
+
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        LogStopping(_logger, node.Self.Name);
+        return Task.CompletedTask;
+    }
+
+    public Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        LogStopped(_logger, node.Self.Name);
+        return Task.CompletedTask;
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "{Name} is ready: {Scheme} {Http}, peers {Peer}")]
+    private static partial void LogReady(
+        ILogger logger, string name, string scheme, BindAddress http, BindAddress peer);
+
+    [LoggerMessage(4, LogLevel.Information, "Members: {Members}, ring {Ring:x16}, memory {MegaBytes} MB")]
+    private static partial void LogMembers(ILogger logger, int members, ulong ring, long megaBytes);
+
+    [LoggerMessage(5, LogLevel.Warning, "{Warning}")]
+    private static partial void LogWarning(ILogger logger, string warning);
+
+    [LoggerMessage(7, LogLevel.Information, "{Translation}")]
+    private static partial void LogTranslation(ILogger logger, string translation);
+
+    [LoggerMessage(8, LogLevel.Information, "Also serving /api?key= at {Api}")]
+    private static partial void LogApiPort(ILogger logger, BindAddress api);
+
+    [LoggerMessage(6, LogLevel.Warning,
+        "Clients send their tokens to {Http} unencrypted, so anyone on the network path can steal them. Enable TLS "
+            + "with {Cert} and {Key}.")]
+    private static partial void LogUnencryptedTokens(ILogger logger, BindAddress http, string cert, string key);
+
+    [LoggerMessage(2, LogLevel.Information, "{Name} is stopping: waiting for in-flight requests to complete.")]
+    private static partial void LogStopping(ILogger logger, string name);
+
+    [LoggerMessage(3, LogLevel.Information, "{Name} has stopped.")]
+    private static partial void LogStopped(ILogger logger, string name);
+}

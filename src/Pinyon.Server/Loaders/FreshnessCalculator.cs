@@ -1,0 +1,93 @@
+using System.Globalization;
+using System.Net.Http.Headers;
+
+namespace Pinyon.Server.Loaders;
+
+/// <summary>
+/// Computes how long an origin's HTTP response may be cached, following the rules of RFC 9111 for a shared cache that
+/// does not revalidate.
+/// </summary>
+internal static class FreshnessCalculator
+{
+    // The first rule that applies determines the freshness lifetime (with the sections of RFC 9111):
+    //
+    //   no-store, no-cache, private, Vary: *     not cached, regardless of other headers     5.2.2, 4.1
+    //   s-maxage, otherwise max-age              that many seconds                           4.2.1
+    //   Expires                                  the time from Date until Expires            5.3
+    //   none of these                            the group's time to live                    4.2.2
+    //
+    // The age that the response already has on arrival is subtracted (4.2.3). If a value is malformed, or is given
+    // twice with different values, the response is treated as stale. Section 4.2.1 allows either choice, and the other
+    // one could cache a response that must not be cached.
+
+    /// <summary>
+    /// The maximum freshness lifetime in seconds, about 68 years. Larger values in a header are capped at this one (RFC
+    /// 9111, section 1.2.2).
+    /// </summary>
+    private const long MaxSeconds = int.MaxValue;
+
+    private static readonly string[] UncacheableDirectives = ["no-store", "no-cache", "private"];
+
+    private static readonly string[] DateFormats =
+        ["r", "dddd, dd-MMM-yy HH:mm:ss 'GMT'", "ddd MMM d HH:mm:ss yyyy"];
+
+    /// <summary>Returns how much longer an HTTP response may be cached.</summary>
+    /// <param name="response">The origin's response.</param>
+    /// <param name="received">The time at which the response arrived.</param>
+    /// <param name="delay">The time between sending the request and receiving the response.</param>
+    /// <returns>
+    /// The remaining freshness lifetime; zero if the response must not be cached; or null if its headers specify no
+    /// lifetime.
+    /// </returns>
+    public static TimeSpan? GetRemainingLifetime(HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
+    {
+        var control = CacheControlDirectives.Parse(GetRawValues(response.Headers, "Cache-Control"));
+        bool varies = GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
+        if (varies || UncacheableDirectives.Any(control.Contains)) return TimeSpan.Zero;
+
+        DateTimeOffset date = GetRawValues(response.Headers, "Date") is [{ } text] ? ParseDate(text) ?? received : received;
+        TimeSpan? lifetime = GetLifetime(response, control, date);
+        if (lifetime is null) return null;
+
+        TimeSpan apparentAge = received - date;
+        TimeSpan correctedAge = ParseAge(GetRawValues(response.Headers, "Age")) + delay;
+        TimeSpan remaining = lifetime.Value - (apparentAge > correctedAge ? apparentAge : correctedAge);
+        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+    }
+
+    private static TimeSpan? GetLifetime(HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset date)
+    {
+        if (control.Contains("s-maxage")) return ParseSeconds(control["s-maxage"]);
+        if (control.Contains("max-age")) return ParseSeconds(control["max-age"]);
+        string[] expires = GetRawValues(response.Content.Headers, "Expires");
+        return expires.Length > 0 ? GetLifetimeFromExpires(expires, date) : null;
+    }
+
+    // Returns the raw, unvalidated values of a header. The typed header properties would drop a whole line of
+    // directives if one of them is malformed.
+    private static string[] GetRawValues(HttpHeaders headers, string name) =>
+        headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? [.. values] : [];
+
+    private static TimeSpan ParseSeconds(IReadOnlyList<string> values) =>
+        values is [{ Length: > 0 } text] && !text.AsSpan().ContainsAnyExceptInRange('0', '9')
+            ? TimeSpan.FromSeconds(long.TryParse(text, out long seconds) ? Math.Min(seconds, MaxSeconds) : MaxSeconds)
+            : TimeSpan.Zero;
+
+    private static TimeSpan GetLifetimeFromExpires(string[] expires, DateTimeOffset date) =>
+        expires is [{ } text] && ParseDate(text) is { } end ? end - date : TimeSpan.Zero;
+
+    // Parses the Age header. Only its first value is used, and a malformed value counts as zero (RFC 9111, section
+    // 5.1).
+    private static TimeSpan ParseAge(string[] values) =>
+        values.Length == 0 ? TimeSpan.Zero : ParseSeconds([values[0].Split(',')[0].Trim()]);
+
+    private static DateTimeOffset? ParseDate(string text) =>
+        DateTimeOffset.TryParseExact(
+            text.Trim(),
+            DateFormats,
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AssumeUniversal | DateTimeStyles.AllowInnerWhite,
+            out DateTimeOffset date)
+            ? date
+            : null;
+}

@@ -1,0 +1,71 @@
+namespace Pinyon.Server.Loaders.Sql;
+
+/// <summary>
+/// The settings of a cache group's SQL loader: the database connection, the query and the limits. This is not a record,
+/// because a record's <c>ToString</c> would print the password.
+/// </summary>
+internal sealed class SqlLoaderOptions(DatabaseKind kind, string connection, string query, int maxBytes, GroupOptions group)
+{
+    /// <summary>
+    /// The maximum number of file descriptors that one load uses. SQLite opens the database, its write-ahead log and
+    /// the log's index; other databases use one connection for the query and one to cancel it.
+    /// </summary>
+    public const int FileDescriptorsPerLoad = 3;
+
+    /// <summary>The connection string or, for SQLite, the path of the database file.</summary>
+    public string Connection => connection;
+
+    /// <summary>
+    /// The configured query enclosed in parentheses, for use as a subquery. A newline precedes the closing parenthesis
+    /// in case the query ends with a SQL comment.
+    /// </summary>
+    public string Subquery => $"({query}\n)";
+
+    public int MaxBytes => maxBytes;
+
+    public int MaxConnections => group.MaxConcurrentLoads;
+
+    /// <summary>
+    /// The driver's command timeout in seconds. It is slightly longer than the group's load timeout, and takes effect
+    /// only if the database does not even respond to cancellation.
+    /// </summary>
+    public int CommandTimeoutSeconds => (int)Math.Ceiling(group.LoadTimeout.TotalSeconds) + 1;
+
+    /// <summary>
+    /// Creates the loader for this kind of database. The loader does not connect until its first load.
+    /// </summary>
+    public SqlLoader CreateLoader() => kind switch
+    {
+#if !WITHOUT_SQL
+        DatabaseKind.Sqlite => new SqliteLoader(this),
+        DatabaseKind.Postgres => new PostgresLoader(this),
+        DatabaseKind.MySql => new MySqlLoader(this),
+#endif
+        _ => throw new DllNotFoundException(
+            "needs a database driver, and this build has none; use one made without -p:PinyonSql=false"),
+    };
+
+    /// <summary>
+    /// Checks that a loader can be created: the driver is available and accepts the connection string.
+    /// </summary>
+    /// <returns>Null on success, or an error message that is phrased to follow the group's name.</returns>
+    public string? Validate()
+    {
+        try
+        {
+            CreateLoader().Dispose();
+            return null;
+        }
+        catch (DllNotFoundException missing)
+        {
+            return missing.Message;
+        }
+        catch (Exception)
+        {
+            // Do not use the exception's message. Drivers quote the text that they cannot parse, which may be part of
+            // the password.
+            return "has a connection string that the driver refuses; write "
+                + "Host=HOST;Port=PORT;Database=NAME;Username=USER;Password='PASSWORD'";
+        }
+    }
+}

@@ -1,0 +1,44 @@
+using System.Diagnostics.Metrics;
+using Pinyon.AspNetCore.Dashboard;
+using Pinyon.AspNetCore.Monitoring;
+using Pinyon.Server.Access;
+using Pinyon.Server.Http;
+
+namespace Pinyon.Server.Telemetry;
+
+/// <summary>
+/// The server's HTTP routes for health probes, Prometheus metrics and the dashboard. They use the same handlers that an
+/// ASP.NET Core application maps with the <c>MapPinyon</c> methods.
+/// </summary>
+internal static class MonitoringRoutes
+{
+    public static HttpRoute[] Create(PinyonNode node, TokenAuthenticator access, IServiceProvider services)
+    {
+        var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
+        var time = services.GetRequiredService<TimeProvider>();
+        var health = new NodeHealthCheck(node, lifetime);
+        var metrics = new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
+        var dashboard = new DashboardApi(node, health, time, MayRemove);
+        return
+        [
+            new("healthz/live", NodeHealthCheck.HandleLivenessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+            new("healthz/ready", health.HandleReadinessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+            new("metrics", metrics.HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+            new("ui/api/state", dashboard.HandleStateAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+            new("ui/api/key", dashboard.HandleKeyAsync) { Access = RouteAccess.Admin },
+            new("ui", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+            new("ui/", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+        ];
+
+        ValueTask<bool> MayRemove(HttpContext context) => new(
+            access.IsEnabled && access.GetPermissions(context.Request.Headers.Authorization)?.HasFlag(ClientPermissions.Write) is true);
+    }
+
+    private static Task SendFileAsync(HttpContext context, ReadOnlySpan<char> path)
+    {
+        string name = path.ToString();
+        return DashboardFiles.Names.Contains(name)
+            ? DashboardFiles.SendAsync(context, name)
+            : DashboardApi.WriteErrorAsync(context, StatusCodes.Status404NotFound, "The dashboard has no such file.");
+    }
+}

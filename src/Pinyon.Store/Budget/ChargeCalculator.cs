@@ -1,0 +1,56 @@
+using Pinyon.Store.Entries;
+using Pinyon.Store.Eviction;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Budget;
+
+/// <summary>
+/// Computes an entry's charge against the memory budget: the size of its blocks plus its share of the index. Also
+/// caches the key hash of the current eviction victim.
+/// </summary>
+/// <param name="entries">The accessor for the entries in the shard's memory.</param>
+/// <param name="countsEntries">Whether the eviction policy's capacity is a number of entries instead of bytes.</param>
+internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) : IEntryPropertySource
+{
+    /// <summary>
+    /// The index memory that is charged to each entry, in bytes. It covers one of the 12 positions in a 64-byte bucket,
+    /// at a load factor of at most 15/16, and a share of the index directory.
+    /// </summary>
+    public const int IndexBytes = 7;
+
+    private uint _cachedEntry;
+    private ulong _cachedHash;
+
+    public static long Compute(in BlockPlan plan, SizeClasses classes) => plan.GetTotalBytes(classes) + IndexBytes;
+
+    /// <summary>
+    /// Returns the entry's charge in bytes, even if the eviction policy counts entries instead of bytes.
+    /// </summary>
+    public int GetBytes(uint entry)
+    {
+        EntryShape shape = entries.ReadShape(entry);
+        BlockPlan plan = shape.PlanBlocks(entries.Classes);
+        return (int)Compute(in plan, entries.Classes);
+    }
+
+    int IEntryPropertySource.GetCharge(uint entry) => countsEntries ? 1 : GetBytes(entry);
+
+    /// <summary>Computes the hash of an entry's key, and caches it for <see cref="GetVictimHash"/>.</summary>
+    public ulong ComputeHash(uint entry)
+    {
+        _cachedEntry = entry;
+        return _cachedHash = entries.ComputeHash(entry);
+    }
+
+    /// <summary>
+    /// Clears the cached key hash before an eviction, because the cached entry's block may have been reused for another
+    /// key.
+    /// </summary>
+    public void BeginEviction() => _cachedEntry = 0;
+
+    /// <summary>
+    /// Returns the key hash of the entry that the eviction policy selected. Uses the cached hash if the policy already
+    /// computed it.
+    /// </summary>
+    public ulong GetVictimHash(uint entry) => entry == _cachedEntry ? _cachedHash : entries.ComputeHash(entry);
+}

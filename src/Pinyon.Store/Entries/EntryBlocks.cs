@@ -1,0 +1,125 @@
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Entries;
+
+/// <summary>
+/// Allocates, fills, moves and frees the memory blocks of an entry: its main block and its chain of segments.
+/// </summary>
+internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allocator)
+{
+    /// <summary>
+    /// Allocates an entry's main block and segments, links the segments, and returns the entry's reference. The caller
+    /// must have freed enough space for <paramref name="plan"/>.
+    /// </summary>
+    public uint Allocate(in EntryShape shape, in BlockPlan plan)
+    {
+        uint entry = allocator.Allocate(plan.SizeClass);
+        *(uint*)entries.GetAddress(entry) = (uint)shape.State << EntryLayout.StateShift;
+        if (!shape.Has(EntryLayout.ExtendedSection)) return entry;
+
+        uint previous = entry;
+        ref uint link = ref entries.FirstSegment(entry);
+        for (int i = 0; i < plan.FullSegments + plan.QuarterSegments; i++)
+        {
+            uint segment = allocator.Allocate(i < plan.FullSegments ? allocator.Classes.FullSegmentClass : allocator.Classes.QuarterSegmentClass);
+            link = segment;
+            entries.PreviousSegment(segment) = previous;
+            previous = segment;
+            link = ref entries.NextSegment(segment);
+        }
+
+        link = 0;
+        return entry;
+    }
+
+    /// <summary>Copies the key and the value into an entry whose header has already been written.</summary>
+    public void Fill(uint entry, in EntryShape shape, scoped ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> value)
+    {
+        byte* start = entries.GetAddress(entry) + shape.PayloadOffset;
+        if (!shape.Has(EntryLayout.ExtendedSection))
+        {
+            key.CopyTo(new(start, key.Length));
+            value.CopyTo(new(start + key.Length, value.Length));
+            return;
+        }
+
+        var payload = new PayloadReader(entries, entry, in shape);
+        Fill(ref payload, key);
+        Fill(ref payload, value);
+    }
+
+    /// <summary>Frees the entry's main block and all of its segments.</summary>
+    public void Free(uint entry)
+    {
+        uint header = entries.Header(entry);
+        uint segment = (EntryMemory.GetState(header) & EntryLayout.ExtendedSection) != 0 ? entries.FirstSegment(entry) : 0;
+        allocator.Free(entry);
+        while (segment != 0)
+        {
+            uint next = entries.NextSegment(segment);
+            allocator.Free(segment);
+            segment = next;
+        }
+    }
+
+    /// <summary>
+    /// Adjusts the pin count of the entry's main block and segments. Pass 1 to prevent compaction from moving the
+    /// blocks, and -1 to undo that.
+    /// </summary>
+    public void AdjustPinCount(uint entry, short delta)
+    {
+        allocator.AdjustPinCount(entry, delta);
+        if ((EntryMemory.GetState(entries.Header(entry)) & EntryLayout.ExtendedSection) == 0) return;
+        for (uint segment = entries.FirstSegment(entry); segment != 0; segment = entries.NextSegment(segment))
+        {
+            allocator.AdjustPinCount(segment, delta);
+        }
+    }
+
+    /// <summary>
+    /// Copies an entry's main block to a new block of the same size class, updates the first segment's back link, and
+    /// returns the new reference. The old block is not freed.
+    /// </summary>
+    public uint CopyEntry(uint from)
+    {
+        uint to = Copy(from);
+        if ((EntryMemory.GetState(entries.Header(to)) & EntryLayout.ExtendedSection) == 0) return to;
+        uint segment = entries.FirstSegment(to);
+        if (segment != 0) entries.PreviousSegment(segment) = to;
+        return to;
+    }
+
+    /// <summary>
+    /// Moves a segment to a new block of the same size class, updates the links of its neighbors, and frees the old
+    /// block.
+    /// </summary>
+    public void MoveSegment(uint from)
+    {
+        uint to = Copy(from);
+        uint previous = entries.PreviousSegment(to);
+        if (allocator.GetSizeClass(previous) >= allocator.Classes.QuarterSegmentClass) entries.NextSegment(previous) = to;
+        else entries.FirstSegment(previous) = to;
+        uint next = entries.NextSegment(to);
+        if (next != 0) entries.PreviousSegment(next) = to;
+        allocator.Free(from);
+    }
+
+    private uint Copy(uint from)
+    {
+        int sizeClass = allocator.GetSizeClass(from);
+        uint to = allocator.Allocate(sizeClass);
+        int bytes = allocator.Classes.GetBlockBytes(sizeClass);
+        Buffer.MemoryCopy(entries.GetAddress(from), entries.GetAddress(to), bytes, bytes);
+        return to;
+    }
+
+    private static void Fill(scoped ref PayloadReader payload, scoped ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            ReadOnlySpan<byte> destination = payload.ReadNext(bytes.Length);
+            fixed (byte* start = destination) bytes[..destination.Length].CopyTo(new(start, destination.Length));
+            bytes = bytes[destination.Length..];
+        }
+    }
+}

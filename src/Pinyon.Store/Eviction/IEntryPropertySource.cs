@@ -1,0 +1,17 @@
+namespace Pinyon.Store.Eviction;
+
+/// <summary>
+/// Provides an eviction policy with an entry's charge and key hash, which are computed instead of stored. Implemented
+/// by the shard and by test fixtures.
+/// </summary>
+internal interface IEntryPropertySource
+{
+    /// <summary>
+    /// Returns the entry's charge against the eviction policy's capacity: its size in bytes, or 1 if the capacity is a
+    /// number of entries.
+    /// </summary>
+    int GetCharge(uint entry);
+
+    /// <summary>Recomputes the hash of the entry's key. This is expensive, so call it only when evicting.</summary>
+    ulong ComputeHash(uint entry);
+}

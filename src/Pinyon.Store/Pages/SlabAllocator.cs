@@ -1,0 +1,349 @@
+using System.Numerics;
+
+namespace Pinyon.Store.Pages;
+
+/// <summary>
+/// A shard's slab allocator: allocates memory blocks from pages, each of which is divided into blocks of one size
+/// class.
+/// </summary>
+/// <param name="source">The region from which the allocator rents pages.</param>
+/// <param name="classes">The block sizes.</param>
+/// <param name="maxPages">The maximum number of pages that the allocator may hold at a time.</param>
+internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classes, int maxPages)
+{
+    // Each page is filled from its start as blocks are needed. Freed blocks form a free list per page, linked through
+    // their first four bytes.
+    //
+    //   page  0        1          2          3
+    //        ┌────────┬──────────┬──────────┬──────────┬──
+    //        │ unused │ ▓▓░▓▓▓▓▓ │ ▓▓▓▓▓▓▓▓ │ ▓▓▓░     │
+    //        └────────┴──────────┴──────────┴──────────┴──
+    //                   120 B      full       24 B
+    //
+    // Each size class has a list of its pages with a free block. A page that becomes empty leaves its size class. A
+    // limited number of empty pages stay warm, which means that they retain their physical memory. Other empty pages
+    // release their memory to the operating system. The page limit applies to used and warm pages together, because
+    // both occupy physical memory.
+    //
+    // The allocator never evicts. SpaceReclaimer computes the pages that a write needs, and evicts entries before the write
+    // allocates.
+    //
+    // Compaction frees a sparsely used page by moving its blocks to other pages of the same size class. The shard
+    // compacts when it needs a page and none is left, or earlier if more than 1/32 of the bytes in used pages are free.
+    private const int MinWarmPages = 16;
+    private const int FragmentationDivisor = 32;
+    private const int MinFragmentedBytes = 1 << 20;
+
+    private readonly int _pageShift = BitOperations.Log2((uint)classes.PageBytes);
+    private readonly byte* _origin = source.Region.Memory.Start;
+    private readonly PageState[] _pages = source.Region.States;
+    private readonly SizeClassState[] _classes = new SizeClassState[classes.Count];
+    private readonly ulong[] _compactableClasses = new ulong[(classes.Count + 63) / 64];
+    private readonly int _maxWarmPages = Math.Max(MinWarmPages, maxPages / 16);
+    private int _maxPages = maxPages;
+    private long _freeBytes;
+    private int _firstWarmPage;
+    // The page that is being compacted, or 0. Blocks that are freed in this page are not allocated again.
+    private int _compactingPage;
+
+    /// <summary>The number of pages that are currently assigned to a size class.</summary>
+    public int PagesInUse { get; private set; }
+
+    /// <summary>The number of empty pages that retain their physical memory for quick reuse.</summary>
+    public int WarmPages { get; private set; }
+
+    /// <summary>The number of pages that cannot be compacted because they contain a pinned block.</summary>
+    public int PinnedPages { get; private set; }
+
+    /// <summary>
+    /// The number of additional pages that the allocator can use before it reaches its limit, including warm pages.
+    /// </summary>
+    public int AvailablePages => _maxPages - PagesInUse;
+
+    public SizeClasses Classes => classes;
+
+    /// <summary>
+    /// Whether the used pages contain so much free space that the shard should compact a page instead of using a new
+    /// one.
+    /// </summary>
+    public bool IsFragmented =>
+        _freeBytes > MinFragmentedBytes
+        && _freeBytes > (long)PagesInUse * classes.PageBytes / FragmentationDivisor
+        && FindMostFragmentedClass() >= 0;
+
+    public int GetFreeBlockCount(int sizeClass) => _classes[sizeClass].FreeBlocks;
+
+    public int GetPageCount(int sizeClass) => _classes[sizeClass].PageCount;
+
+    public int GetSizeClass(uint block) => _pages[GetPageNumber(block)].SizeClass;
+
+    /// <summary>
+    /// Lowers the allocator's page limit by <paramref name="pages"/>, so that another data structure can use that part
+    /// of the memory budget.
+    /// </summary>
+    /// <returns>False if fewer pages are available. In that case the limit is unchanged.</returns>
+    public bool TryReservePages(int pages)
+    {
+        if (pages > AvailablePages) return false;
+        _maxPages -= pages;
+        while (WarmPages > AvailablePages) source.Region.Return(PopWarm());
+        return true;
+    }
+
+    /// <summary>
+    /// Raises the allocator's page limit by <paramref name="pages"/>, undoing <see cref="TryReservePages"/>.
+    /// </summary>
+    public void UnreservePages(int pages) => _maxPages += pages;
+
+    /// <summary>
+    /// Allocates a block of the given size class and returns its reference. The class must have a free block, or a page
+    /// must be available.
+    /// </summary>
+    public uint Allocate(int sizeClass)
+    {
+        ref SizeClassState state = ref _classes[sizeClass];
+        int pageNumber = state.FirstPage;
+        if (pageNumber == 0) pageNumber = AddPage(sizeClass);
+        ref PageState page = ref _pages[pageNumber];
+        uint block = page.FirstFreeBlock;
+        if (block != 0) page.FirstFreeBlock = FreeListLink(block);
+        else block = GetBlock(pageNumber, page.InitializedBlocks++, classes.GetBlockBytes(sizeClass));
+
+        page.UsedBlocks++;
+        AdjustFreeBlocks(sizeClass, -1);
+        if (page.UsedBlocks == classes.GetBlocksPerPage(sizeClass)) UnlinkPage(pageNumber);
+        return block;
+    }
+
+    /// <summary>Frees a block. The block's first four bytes are overwritten with a free-list link.</summary>
+    public void Free(uint block)
+    {
+        int pageNumber = GetPageNumber(block);
+        ref PageState page = ref _pages[pageNumber];
+        FreeListLink(block) = page.FirstFreeBlock;
+        page.FirstFreeBlock = block;
+        page.UsedBlocks--;
+        AdjustFreeBlocks(page.SizeClass, 1);
+        if (page.UsedBlocks == 0) RemovePage(pageNumber);
+        else if (!page.IsListed && pageNumber != _compactingPage) LinkPage(pageNumber);
+    }
+
+    /// <summary>
+    /// Adjusts the pin count of the page that contains a block. Pass 1 to prevent the page from being compacted, and -1
+    /// to undo that.
+    /// </summary>
+    public void AdjustPinCount(uint block, short delta)
+    {
+        ref PageState page = ref _pages[GetPageNumber(block)];
+        if (page.PinCount == 0) PinnedPages++;
+        page.PinCount += delta;
+        if (page.PinCount == 0) PinnedPages--;
+    }
+
+    /// <summary>
+    /// Starts compacting a page: selects the least used of up to 64 unpinned pages of a size class, and stops
+    /// allocating from that page.
+    /// </summary>
+    /// <param name="sizeClass">The size class. It must have at least one page's worth of free blocks.</param>
+    /// <param name="used">
+    /// Receives the selected page's allocated blocks. Must have space for all blocks of a page.
+    /// </param>
+    /// <returns>
+    /// The number of blocks that the caller must move and free, or 0 if every examined page is pinned.
+    /// </returns>
+    public int BeginCompaction(int sizeClass, Span<uint> used)
+    {
+        const int MaxPagesExamined = 64;
+        int best = 0;
+        int remaining = MaxPagesExamined;
+        for (int page = _classes[sizeClass].LastPage; page != 0 && remaining > 0; page = _pages[page].Previous, remaining--)
+        {
+            if (_pages[page].PinCount > 0) continue;
+            if (best == 0 || _pages[page].UsedBlocks < _pages[best].UsedBlocks) best = page;
+        }
+
+        _compactingPage = best;
+        if (best == 0) return 0;
+        UnlinkPage(best);
+        return CopyUsedBlocks(best, used);
+    }
+
+    /// <summary>
+    /// Finishes the compaction that <see cref="BeginCompaction"/> started. If the page still has allocated blocks, it
+    /// becomes available for allocation again.
+    /// </summary>
+    public void EndCompaction()
+    {
+        int pageNumber = _compactingPage;
+        _compactingPage = 0;
+        if (pageNumber != 0 && _pages[pageNumber].UsedBlocks > 0) LinkPage(pageNumber);
+    }
+
+    /// <summary>
+    /// Copies the references of a page's allocated blocks to <paramref name="used"/>, and returns their count.
+    /// </summary>
+    public int CopyUsedBlocks(int pageNumber, Span<uint> used)
+    {
+        ref PageState page = ref _pages[pageNumber];
+        int blockBytes = classes.GetBlockBytes(page.SizeClass);
+        Span<ulong> free = stackalloc ulong[(page.InitializedBlocks + 63) / 64];
+        free.Clear();
+        long start = (long)pageNumber << _pageShift;
+        for (uint block = page.FirstFreeBlock; block != 0; block = FreeListLink(block))
+        {
+            int index = (int)((((long)block << PageRegion.UnitBits) - start) / blockBytes);
+            free[index / 64] |= 1UL << index;
+        }
+
+        int count = 0;
+        for (int i = 0; i < page.InitializedBlocks; i++)
+        {
+            if ((free[i / 64] & (1UL << i)) == 0) used[count++] = GetBlock(pageNumber, i, blockBytes);
+        }
+
+        return count;
+    }
+
+    /// <summary>
+    /// Returns the numbers of the allocator's used pages, grouped by size class. Intended for tests and consistency
+    /// checks.
+    /// </summary>
+    public ILookup<int, int> GetPagesByClass() =>
+        Enumerable.Range(1, _pages.Length - 1)
+            .Where(page => _pages[page].Owner == source.Owner && _pages[page].UsedBlocks > 0)
+            .ToLookup(page => (int)_pages[page].SizeClass);
+
+    /// <summary>
+    /// Verifies the allocator's counters against the state of its pages, and adds a message to
+    /// <paramref name="errors"/> for each inconsistency.
+    /// </summary>
+    public void CheckConsistency(ICollection<string> errors)
+    {
+        int inUse = 0;
+        ILookup<int, int> pages = GetPagesByClass();
+        for (int sizeClass = 0; sizeClass < classes.Count; sizeClass++)
+        {
+            int perPage = classes.GetBlocksPerPage(sizeClass);
+            int[] pageNumbers = [.. pages[sizeClass]];
+            int free = pageNumbers.Sum(pageNumber => perPage - _pages[pageNumber].UsedBlocks);
+            inUse += pageNumbers.Length;
+            if (free != GetFreeBlockCount(sizeClass)) errors.Add($"class {sizeClass}: wrong free block count");
+            if (pageNumbers.Length != GetPageCount(sizeClass)) errors.Add($"class {sizeClass}: wrong page count");
+            int listed = 0;
+            for (int page = _classes[sizeClass].FirstPage; page != 0; page = _pages[page].Next) listed++;
+            if (listed != pageNumbers.Count(pageNumber => _pages[pageNumber].UsedBlocks < perPage))
+            {
+                errors.Add($"class {sizeClass}: the list of partially filled pages has the wrong length {listed}");
+            }
+        }
+
+        int pinned = pages.Sum(pageNumbers => pageNumbers.Count(pageNumber => _pages[pageNumber].PinCount > 0));
+        if (pinned != PinnedPages) errors.Add($"{pinned} pages are pinned, but the count is {PinnedPages}");
+        if (inUse != PagesInUse) errors.Add($"{inUse} pages are in use, but the count is {PagesInUse}");
+        if (inUse + WarmPages > _maxPages) errors.Add($"{inUse + WarmPages} used and warm pages exceed {_maxPages}");
+    }
+
+    private int GetPageNumber(uint block) => (int)((nuint)block >> (_pageShift - PageRegion.UnitBits));
+
+    private uint GetBlock(int page, int index, int blockBytes) =>
+        (uint)((((long)page << _pageShift) + (long)index * blockBytes) >> PageRegion.UnitBits);
+
+    private ref uint FreeListLink(uint block) => ref *(uint*)(_origin + ((nuint)block << PageRegion.UnitBits));
+
+    /// <summary>
+    /// Returns the size class that is the best candidate for compaction: the entry or segment class with the most
+    /// pages' worth of free blocks. Returns −1 if no class has at least one page's worth.
+    /// </summary>
+    public int FindMostFragmentedClass()
+    {
+        int best = -1;
+        for (int word = 0; word < _compactableClasses.Length; word++)
+        {
+            for (ulong bits = _compactableClasses[word]; bits != 0; bits &= bits - 1)
+            {
+                int sizeClass = word * 64 + BitOperations.TrailingZeroCount(bits);
+                if (best < 0 || GetFreePageEquivalent(sizeClass) > GetFreePageEquivalent(best)) best = sizeClass;
+            }
+        }
+
+        return best;
+    }
+
+    private double GetFreePageEquivalent(int sizeClass) => (double)_classes[sizeClass].FreeBlocks / classes.GetBlocksPerPage(sizeClass);
+
+    private void AdjustFreeBlocks(int sizeClass, int delta)
+    {
+        ref SizeClassState state = ref _classes[sizeClass];
+        state.FreeBlocks += delta;
+        _freeBytes += (long)delta * classes.GetBlockBytes(sizeClass);
+        // Only entries and quarter-page segments are tracked for compaction. The index compacts its own bucket groups.
+        if (sizeClass > classes.QuarterSegmentClass) return;
+
+        ulong bit = 1UL << sizeClass;
+        if (state.FreeBlocks >= classes.GetBlocksPerPage(sizeClass)) _compactableClasses[sizeClass / 64] |= bit;
+        else _compactableClasses[sizeClass / 64] &= ~bit;
+    }
+
+    private int AddPage(int sizeClass)
+    {
+        if (AvailablePages <= 0) throw new InvalidOperationException("The allocator has no free page left.");
+        int pageNumber = WarmPages > 0 ? PopWarm() : source.Region.Rent();
+        _pages[pageNumber] = new PageState { Owner = source.Owner, SizeClass = (short)sizeClass };
+        PagesInUse++;
+        _classes[sizeClass].PageCount++;
+        AdjustFreeBlocks(sizeClass, classes.GetBlocksPerPage(sizeClass));
+        LinkPage(pageNumber);
+        while (WarmPages > AvailablePages) source.Region.Return(PopWarm());
+        return pageNumber;
+    }
+
+    private void RemovePage(int pageNumber)
+    {
+        ref PageState page = ref _pages[pageNumber];
+        int sizeClass = page.SizeClass;
+        if (page.IsListed) UnlinkPage(pageNumber);
+        AdjustFreeBlocks(sizeClass, -classes.GetBlocksPerPage(sizeClass));
+        _classes[sizeClass].PageCount--;
+        PagesInUse--;
+        if (WarmPages >= _maxWarmPages)
+        {
+            source.Region.Return(pageNumber);
+            return;
+        }
+
+        page.Next = _firstWarmPage;
+        _firstWarmPage = pageNumber;
+        WarmPages++;
+    }
+
+    private int PopWarm()
+    {
+        int pageNumber = _firstWarmPage;
+        _firstWarmPage = _pages[pageNumber].Next;
+        WarmPages--;
+        return pageNumber;
+    }
+
+    private void LinkPage(int pageNumber)
+    {
+        ref PageState page = ref _pages[pageNumber];
+        ref SizeClassState state = ref _classes[page.SizeClass];
+        page.IsListed = true;
+        page.Previous = 0;
+        page.Next = state.FirstPage;
+        if (state.FirstPage == 0) state.LastPage = pageNumber;
+        else _pages[state.FirstPage].Previous = pageNumber;
+        state.FirstPage = pageNumber;
+    }
+
+    private void UnlinkPage(int pageNumber)
+    {
+        ref PageState page = ref _pages[pageNumber];
+        ref SizeClassState state = ref _classes[page.SizeClass];
+        page.IsListed = false;
+        if (page.Previous == 0) state.FirstPage = page.Next;
+        else _pages[page.Previous].Next = page.Next;
+        if (page.Next == 0) state.LastPage = page.Previous;
+        else _pages[page.Next].Previous = page.Previous;
+    }
+}

@@ -1,0 +1,82 @@
+using System.Buffers;
+using Pinyon.Store.Budget;
+using Pinyon.Store.Entries;
+using Pinyon.Store.Eviction;
+
+namespace Pinyon.Store.Removals;
+
+/// <summary>A shard's tombstones (records of removed keys) in FIFO order, with a limit on their total size.</summary>
+/// <param name="entries">
+/// The accessor for the shard's entries. A tombstone is stored as an entry without a value.
+/// </param>
+/// <param name="watermarks">The watermarks to raise when a tombstone is dropped before it expires.</param>
+/// <param name="maxBytes">The maximum total size of the tombstones, in bytes.</param>
+internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWatermarks watermarks, long maxBytes)
+{
+    // A member that missed a removal must not resurrect the value. The key is therefore retained for a while as a
+    // tombstone with the removal's version. Readers do not see a tombstone, the eviction policy does not track it (this
+    // queue uses its links instead), and the timer wheel expires it. If a tombstone must be dropped early, the
+    // watermark of its key's partition is raised to the tombstone's version. A watermark covers many keys, so it may
+    // reject more writes than the tombstone would have, but never fewer.
+    private readonly LinkedQueue _queue =
+        new(new PolicyEntryAccessor(entries.Origin, new ChargeCalculator(entries, countsEntries: false)), "tombstones");
+
+    public int Count => _queue.Count;
+
+    /// <summary>
+    /// The oldest tombstone, which is dropped first when space is needed, or 0 if there are no tombstones.
+    /// </summary>
+    public uint Oldest => _queue.Back;
+
+    /// <summary>
+    /// Returns whether a tombstone of <paramref name="charge"/> bytes would fit within the size limit if the queue were
+    /// empty.
+    /// </summary>
+    public bool CanHold(long charge) => charge <= maxBytes;
+
+    /// <summary>
+    /// Returns whether a tombstone of <paramref name="charge"/> bytes fits within the size limit without dropping other
+    /// tombstones.
+    /// </summary>
+    public bool HasSpaceFor(long charge) => _queue.TotalCharge + charge <= maxBytes;
+
+    public void Add(uint entry) => _queue.PushFront(entry);
+
+    public void Remove(uint entry) => _queue.Remove(entry);
+
+    public void OnRelocated(uint to) => _queue.OnRelocated(to);
+
+    /// <summary>
+    /// Raises the watermark of a tombstone's key to the tombstone's version, so that older writes are still rejected
+    /// after the tombstone is dropped.
+    /// </summary>
+    public void RaiseWatermark(uint entry)
+    {
+        EntryShape shape = entries.ReadShape(entry);
+        byte[]? copy = null;
+        ReadOnlySpan<byte> key = new PayloadReader(entries, entry, in shape).ReadNext(shape.KeyLength);
+        if (key.Length < shape.KeyLength)
+        {
+            copy = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
+            _ = new PayloadReader(entries, entry, in shape).TryCopyTo(copy.AsSpan(0, shape.KeyLength));
+            key = copy.AsSpan(0, shape.KeyLength);
+        }
+
+        watermarks.Raise(watermarks.GetIndex(key), entries.Version(entry));
+        if (copy is not null) ArrayPool<byte>.Shared.Return(copy);
+    }
+
+    /// <summary>
+    /// Verifies the tombstone queue, and adds a message to <paramref name="errors"/> for each inconsistency. Intended
+    /// for tests.
+    /// </summary>
+    /// <returns>All tombstones in the queue.</returns>
+    public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
+    {
+        HashSet<uint> seen = [];
+        _queue.CheckConsistency(seen, errors);
+        if (_queue.TotalCharge > maxBytes) errors.Add($"tombstones use {_queue.TotalCharge} bytes, more than {maxBytes}");
+        if (!seen.All(entries.IsTombstone)) errors.Add("the tombstone queue contains a live entry");
+        return seen;
+    }
+}

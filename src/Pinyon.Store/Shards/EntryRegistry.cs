@@ -1,0 +1,342 @@
+using Pinyon.Store.Budget;
+using Pinyon.Store.Entries;
+using Pinyon.Store.Eviction;
+using Pinyon.Store.Expiration;
+using Pinyon.Store.Index;
+using Pinyon.Store.Observation;
+using Pinyon.Store.Pages;
+using Pinyon.Store.Removals;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Owns the data structures that track a shard's entries (index, eviction policy, timer wheel and tombstone queue) and
+/// keeps them consistent with each other. Callers must hold the shard's lock.
+/// </summary>
+internal sealed unsafe class EntryRegistry : IDisposable
+{
+    // Every entry is in the index, in the eviction policy's queues and, if it expires, in the timer wheel. A tombstone
+    // is in the tombstone queue instead of the policy's queues. Entries are inserted only by Add and AddTombstone,
+    // change blocks only in Replace and Move, and are deleted only by Remove and TryEvict. These methods also update
+    // the counters. Every change that lock-free readers can observe happens between the sequence lock's BeginWrite and
+    // EndWrite.
+    private readonly SequenceLock _sequence;
+    private readonly ChargeCalculator _charge;
+    private readonly long _initialPolicyBytes;
+    private ShardCounters _counters;
+
+    public EntryRegistry(in ShardLimits limits, PageSource source, SequenceLock sequence, SharedShardState shared)
+    {
+        _sequence = sequence;
+        var classes = new SizeClasses(limits.PageBytes, limits.PageCount);
+        Memory = new EntryMemory(source.Region.Memory, classes);
+        CountsEntries = limits.MaxEntries > 0;
+        _charge = new ChargeCalculator(Memory, CountsEntries);
+        long capacity = CountsEntries ? limits.MaxEntries : limits.BudgetBytes - limits.FixedBytes;
+        var accessor = new PolicyEntryAccessor(Memory.Origin, _charge);
+        Policy = EvictionPolicies.Create(limits.Eviction, accessor, capacity, limits.ExpectedEntries, shared.Midpoint);
+        _initialPolicyBytes = Policy.OverheadBytes;
+        OverheadBytes = limits.FixedBytes + _initialPolicyBytes;
+        int pages = (int)((limits.BudgetBytes - OverheadBytes) / limits.PageBytes);
+        CapacityBytes = (long)pages * limits.PageBytes;
+        if (!CountsEntries) Policy.Capacity = CapacityBytes;
+        Allocator = new SlabAllocator(source, classes, pages);
+        Blocks = new EntryBlocks(Memory, Allocator);
+        Index = new EntryIndex(limits.ShardBits, Memory, Allocator, new VirtualMemoryRange(limits.DirectoryBytes));
+        Wheel = new TimerWheel(Memory);
+        Watermarks = shared.Watermarks;
+        Tombstones = new TombstoneQueue(Memory, Watermarks, limits.MaxTombstoneBytes);
+        Held = new HeldEntryTracker(Blocks, _charge, shared, CapacityBytes / 2);
+        _counters.Bytes = OverheadBytes;
+    }
+
+    public EntryMemory Memory { get; }
+
+    public SlabAllocator Allocator { get; }
+
+    public EntryBlocks Blocks { get; }
+
+    public EntryIndex Index { get; }
+
+    public IEvictionPolicy Policy { get; }
+
+    public TimerWheel Wheel { get; }
+
+    public TombstoneQueue Tombstones { get; }
+
+    public TombstoneWatermarks Watermarks { get; }
+
+    /// <summary>Tracks the shard's uncommitted entries and pinned values.</summary>
+    public HeldEntryTracker Held { get; }
+
+    public HotKeySketch HotKeys { get; } = new();
+
+    public ref ShardCounters Counters => ref _counters;
+
+    /// <summary>Whether the eviction policy's capacity is a number of entries instead of bytes.</summary>
+    public bool CountsEntries { get; }
+
+    /// <summary>
+    /// The memory that the shard uses when it has no entries, in bytes: its fixed overhead and the eviction policy's
+    /// initial tables.
+    /// </summary>
+    public long OverheadBytes { get; }
+
+    /// <summary>The total size of all pages that the shard may use, in bytes.</summary>
+    public long CapacityBytes { get; }
+
+    /// <summary>
+    /// The memory that is charged for the shard's entries, in bytes. Includes uncommitted entries, and removed entries
+    /// that are still pinned.
+    /// </summary>
+    public long Bytes => _counters.Bytes - OverheadBytes + Held.UnindexedBytes;
+
+    /// <summary>
+    /// The number of bytes by which the eviction policy's tables have grown since the policy was created.
+    /// </summary>
+    public long PolicyGrowthBytes => Policy.OverheadBytes - _initialPolicyBytes;
+
+    /// <summary>
+    /// Whether the shard was closed because the store is being disposed. A closed shard rejects further operations.
+    /// </summary>
+    public bool IsClosed { get; private set; }
+
+    /// <summary>
+    /// Marks the shard as closed. The sequence lock is left in the writing state permanently, so every later lock-free
+    /// read fails validation.
+    /// </summary>
+    public void Close()
+    {
+        if (!IsClosed) _sequence.BeginWrite();
+        IsClosed = true;
+    }
+
+    public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(IsClosed, this);
+
+    /// <summary>Returns the entry or tombstone for a key. If that record has expired, removes it instead.</summary>
+    /// <returns>The record's reference, or 0 if the key has no unexpired entry or tombstone.</returns>
+    public uint Find(scoped EntryKey key, long now)
+    {
+        ThrowIfClosed();
+        uint entry = Index.Find(key.Bytes, key.Hash);
+        if (entry == 0 || Memory.GetExpirationOrNever(entry) > now) return entry;
+        Remove(entry, key.Hash, RemovalReason.Expired);
+        return 0;
+    }
+
+    /// <summary>Returns the unexpired entry for a key, or 0 if the key has no entry or only a tombstone.</summary>
+    public uint FindLive(scoped EntryKey key, long now)
+    {
+        uint entry = Find(key, now);
+        return entry != 0 && Memory.IsTombstone(entry) ? 0 : entry;
+    }
+
+    /// <summary>Returns the memory usage and eviction policy charge of a new entry with the given block plan.</summary>
+    public EntryWeight GetWeight(in BlockPlan plan)
+    {
+        long bytes = ChargeCalculator.Compute(in plan, Memory.Classes);
+        return new(bytes, CountsEntries ? 1 : bytes);
+    }
+
+    /// <summary>
+    /// Returns the memory usage and eviction policy charge of the key's current entry or tombstone, or zero if the key
+    /// has neither.
+    /// </summary>
+    public EntryWeight GetWeight(scoped EntryKey key)
+    {
+        uint entry = Index.Find(key.Bytes, key.Hash);
+        if (entry == 0) return default;
+        BlockPlan plan = Memory.ReadShape(entry).PlanBlocks(Memory.Classes);
+        return Memory.IsTombstone(entry) ? GetWeight(in plan) with { PolicyCharge = 0 } : GetWeight(in plan);
+    }
+
+    /// <summary>
+    /// Adds a fully written entry to the index, the timer wheel and the eviction policy, which makes it visible to
+    /// readers. The key must not be in the index already.
+    /// </summary>
+    public void Add(uint entry, ulong hash, long now)
+    {
+        Insert(entry, hash);
+        _counters.Entries++;
+        Policy.Add(entry, hash, now);
+    }
+
+    public void AddTombstone(uint entry, ulong hash)
+    {
+        Insert(entry, hash);
+        Tombstones.Add(entry);
+    }
+
+    /// <summary>
+    /// Replaces <paramref name="entry"/> with the fully written entry <paramref name="replacement"/> for the same key, and
+    /// frees the old entry. The new entry inherits the old entry's position in the eviction policy.
+    /// </summary>
+    public void Replace(uint entry, uint replacement, ulong hash, long now)
+    {
+        int charge = ((IEntryPropertySource)_charge).GetCharge(entry);
+        _counters.Bytes += _charge.GetBytes(replacement) - _charge.GetBytes(entry);
+        UnscheduleExpiration(entry);
+        Memory.CopyPolicyState(entry, replacement);
+        _sequence.BeginWrite();
+        Index.Replace(entry, replacement, hash);
+        Held.Free(entry);
+        _sequence.EndWrite();
+        ScheduleExpiration(replacement);
+        Policy.Move(entry, replacement);
+        if (((IEntryPropertySource)_charge).GetCharge(replacement) != charge) Policy.Resize(replacement, charge, hash, now);
+        else Policy.RecordHit(replacement, hash, now);
+    }
+
+    /// <summary>
+    /// Removes an entry or tombstone from all of the shard's data structures and frees it. For an entry, increments the
+    /// counter for <paramref name="reason"/>.
+    /// </summary>
+    public void Remove(uint entry, ulong hash, RemovalReason reason)
+    {
+        bool isTombstone = Memory.IsTombstone(entry);
+        if (isTombstone) Tombstones.Remove(entry);
+        else Policy.Remove(entry, hash);
+        UnlinkAndFree(entry, hash);
+        if (!isTombstone) CountRemoval(reason);
+    }
+
+    /// <summary>
+    /// Evicts the entry that the eviction policy selects. The entry is counted as expired instead of evicted if it had
+    /// already expired.
+    /// </summary>
+    /// <returns>False if there is no entry to evict.</returns>
+    public bool TryEvict(long now)
+    {
+        _charge.BeginEviction();
+        uint victim = Policy.Evict(now);
+        if (victim == 0) return false;
+        bool isExpired = Memory.GetExpirationOrNever(victim) <= now;
+        UnlinkAndFree(victim, _charge.GetVictimHash(victim));
+        CountRemoval(isExpired ? RemovalReason.Expired : RemovalReason.Evicted);
+        return true;
+    }
+
+    /// <summary>
+    /// Drops the oldest tombstone before it expires, and raises its key's tombstone watermark to the tombstone's
+    /// version.
+    /// </summary>
+    /// <returns>False if there are no tombstones.</returns>
+    public bool TryDropTombstone()
+    {
+        uint oldest = Tombstones.Oldest;
+        if (oldest == 0) return false;
+        Tombstones.RaiseWatermark(oldest);
+        Remove(oldest, Memory.ComputeHash(oldest), RemovalReason.Evicted);
+        _counters.TombstonesDroppedEarly++;
+        return true;
+    }
+
+    /// <summary>
+    /// Moves an entry to another block of the same size class during compaction, and updates all references to the
+    /// entry.
+    /// </summary>
+    public void Move(uint from)
+    {
+        uint to = Blocks.CopyEntry(from);
+        Index.Replace(from, to, Memory.ComputeHash(to));
+        if (Memory.IsTombstone(to)) Tombstones.OnRelocated(to);
+        else Policy.Move(from, to);
+        if (Memory.ReadShape(to).Has(EntryLayout.TimerSection)) Wheel.OnRelocated(to);
+        Allocator.Free(from);
+    }
+
+    public void ScheduleExpiration(uint entry)
+    {
+        if (Memory.ReadShape(entry).Has(EntryLayout.TimerSection)) Wheel.Schedule(entry);
+    }
+
+    public void UnscheduleExpiration(uint entry)
+    {
+        if (Memory.ReadShape(entry).Has(EntryLayout.TimerSection)) Wheel.Unschedule(entry);
+    }
+
+    /// <summary>
+    /// Restarts an entry's time to idle at <paramref name="now"/>. Does nothing if the entry has no time to idle.
+    /// </summary>
+    public void RestartTimeToIdle(uint entry, long now)
+    {
+        EntryInfo info = Memory.ReadInfo(entry, Memory.ReadShape(entry));
+        if (info.TimeToIdle == 0) return;
+
+        // Only extend the expiration time, so the timer wheel needs no update. A caller with an older clock reading has
+        // no effect.
+        long expirationTime = Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now);
+        if (expirationTime <= Memory.ExpirationTime(entry)) return;
+        _sequence.BeginWrite();
+        Memory.ExpirationTime(entry) = expirationTime;
+        _sequence.EndWrite();
+    }
+
+    /// <summary>
+    /// Advances the timer wheel to <paramref name="now"/> and removes expired entries. Also decays the hot key
+    /// counters.
+    /// </summary>
+    /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
+    public int RemoveExpired(long now, int maxWork)
+    {
+        ThrowIfClosed();
+        HotKeys.Decay(now);
+        int work = 0;
+        for (; work < maxWork && Wheel.Advance(now, out uint fired); work++)
+        {
+            if (fired == 0) continue;
+            if (Memory.ExpirationTime(fired) <= now) Remove(fired, Memory.ComputeHash(fired), RemovalReason.Expired);
+            // An access extended the entry's time to idle after it was scheduled, so schedule it again.
+            else Wheel.Schedule(fired);
+        }
+
+        return work;
+    }
+
+    /// <summary>
+    /// Releases the physical memory of the shard's page region and index directory. The addresses stay mapped, because
+    /// lock-free readers may still access them.
+    /// </summary>
+    public void Dispose()
+    {
+        Memory.Memory.DecommitAll();
+        Index.DirectoryMemory.DecommitAll();
+    }
+
+    /// <summary>
+    /// Verifies that all of the shard's data structures agree, and adds a message to <paramref name="errors"/> for each
+    /// inconsistency. Intended for tests.
+    /// </summary>
+    public void CheckConsistency(ICollection<string> errors) => new ShardConsistencyChecker(this, errors).Run(_charge);
+
+    private void Insert(uint entry, ulong hash)
+    {
+        _sequence.BeginWrite();
+        Index.Add(entry, hash);
+        _sequence.EndWrite();
+        ScheduleExpiration(entry);
+        _counters.Bytes += _charge.GetBytes(entry);
+    }
+
+    private void UnlinkAndFree(uint entry, ulong hash)
+    {
+        UnscheduleExpiration(entry);
+        _counters.Bytes -= _charge.GetBytes(entry);
+        _sequence.BeginWrite();
+        Index.Remove(entry, hash);
+        Held.Free(entry);
+        _sequence.EndWrite();
+    }
+
+    private void CountRemoval(RemovalReason reason)
+    {
+        _counters.Entries--;
+        switch (reason)
+        {
+            case RemovalReason.Evicted: _counters.Evicted++; break;
+            case RemovalReason.Expired: _counters.Expired++; break;
+            case RemovalReason.Replaced: _counters.Replaced++; break;
+            default: _counters.Removed++; break;
+        }
+    }
+}

@@ -1,0 +1,143 @@
+using Pinyon.Store.Budget;
+using Pinyon.Store.Entries;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Tracks the entries of one shard whose memory callers access directly, and that therefore must not be moved or freed:
+/// uncommitted entries and pinned values.
+/// </summary>
+/// <param name="blocks">Pins and frees the entries' memory blocks.</param>
+/// <param name="charge">Computes the size of an entry.</param>
+/// <param name="shared">The store-wide quotas for uncommitted entries and pinned values.</param>
+/// <param name="maxBytes">
+/// The maximum total size of held entries in this shard, in bytes, which leaves space for other writes. A single held
+/// entry may exceed it.
+/// </param>
+internal sealed class HeldEntryTracker(EntryBlocks blocks, ChargeCalculator charge, SharedShardState shared, long maxBytes)
+{
+    // An uncommitted entry has memory but is not in the index yet. A pinned entry is in the index until it is evicted,
+    // removed or replaced. From then on it is detached: new readers cannot find it, but its blocks are freed only when
+    // the last pin is released.
+    //
+    //     uncommitted ── commit ──► entry ── pin (1, 2, …) ──► pinned ── last unpin ──► entry
+    //       └── discard ──► free                                 └── removal ──► detached ── last unpin ──► free
+    //
+    // Any pinned entry can become detached at any time, so every pinned entry counts against the quota, once,
+    // regardless of its number of pins.
+    private readonly HashSet<uint> _uncommitted = [];
+    private readonly Dictionary<uint, int> _pinCounts = [];
+    private readonly HashSet<uint> _detached = [];
+
+    /// <summary>
+    /// The size of the uncommitted entries and of removed entries that are still pinned, in bytes. These entries are
+    /// not in the index, but count toward the budget.
+    /// </summary>
+    public long UnindexedBytes { get; private set; }
+
+    /// <summary>The total size of all uncommitted and pinned entries, in bytes.</summary>
+    public long ImmovableBytes { get; private set; }
+
+    public bool IsEmpty => _uncommitted.Count == 0 && _pinCounts.Count == 0;
+
+    /// <summary>
+    /// The entries that have memory but are not in the index: uncommitted entries, and removed entries that are still
+    /// pinned. Intended for consistency checks.
+    /// </summary>
+    public IEnumerable<uint> UnindexedEntries => _uncommitted.Concat(_detached);
+
+    public bool IsPinned(uint entry) => _pinCounts.Count > 0 && _pinCounts.ContainsKey(entry);
+
+    /// <summary>
+    /// Acquires quota for a new uncommitted entry of <paramref name="bytes"/> bytes. Returns false if the shard's or
+    /// the store's limit would be exceeded.
+    /// </summary>
+    public bool TryAcquireUncommittedQuota(long bytes) => TryAcquire(shared.UncommittedQuota, bytes);
+
+    public void ReleaseUncommittedQuota(long bytes) => Release(shared.UncommittedQuota, bytes);
+
+    public void AddUncommitted(uint entry)
+    {
+        _uncommitted.Add(entry);
+        UnindexedBytes += charge.GetBytes(entry);
+        blocks.AdjustPinCount(entry, 1);
+    }
+
+    /// <summary>
+    /// Stops tracking an uncommitted entry and releases its quota. The entry's blocks stay allocated.
+    /// </summary>
+    public void RemoveUncommitted(uint entry)
+    {
+        _uncommitted.Remove(entry);
+        int bytes = charge.GetBytes(entry);
+        UnindexedBytes -= bytes;
+        ReleaseUncommittedQuota(bytes);
+        blocks.AdjustPinCount(entry, -1);
+    }
+
+    /// <summary>
+    /// Adds a pin to an entry in the index, which prevents the entry's memory from being moved or freed.
+    /// </summary>
+    /// <returns>False if pinning the entry would exceed the limit for pinned memory.</returns>
+    public bool TryPin(uint entry)
+    {
+        if (_pinCounts.TryGetValue(entry, out int pinCount))
+        {
+            _pinCounts[entry] = pinCount + 1;
+            return true;
+        }
+
+        if (!TryAcquire(shared.PinQuota, charge.GetBytes(entry))) return false;
+        _pinCounts.Add(entry, 1);
+        blocks.AdjustPinCount(entry, 1);
+        return true;
+    }
+
+    public void Unpin(uint entry)
+    {
+        int pinCount = _pinCounts[entry] - 1;
+        if (pinCount > 0)
+        {
+            _pinCounts[entry] = pinCount;
+            return;
+        }
+
+        _pinCounts.Remove(entry);
+        int bytes = charge.GetBytes(entry);
+        Release(shared.PinQuota, bytes);
+        blocks.AdjustPinCount(entry, -1);
+        if (!_detached.Remove(entry)) return;
+        UnindexedBytes -= bytes;
+        blocks.Free(entry);
+    }
+
+    /// <summary>
+    /// Frees the blocks of an entry that was removed from the index. If the entry is pinned, defers freeing until the
+    /// last pin is released.
+    /// </summary>
+    public void Free(uint entry)
+    {
+        if (!IsPinned(entry))
+        {
+            blocks.Free(entry);
+            return;
+        }
+
+        _detached.Add(entry);
+        UnindexedBytes += charge.GetBytes(entry);
+    }
+
+    private bool TryAcquire(ByteQuota quota, long bytes)
+    {
+        bool fitsInShard = ImmovableBytes == 0 || ImmovableBytes + bytes <= maxBytes;
+        if (!fitsInShard || !quota.TryAcquire(bytes)) return false;
+        ImmovableBytes += bytes;
+        return true;
+    }
+
+    private void Release(ByteQuota quota, long bytes)
+    {
+        ImmovableBytes -= bytes;
+        quota.Release(bytes);
+    }
+}

@@ -1,0 +1,139 @@
+using System.Diagnostics.CodeAnalysis;
+using Pinyon.Store.Entries;
+using Pinyon.Store.Expiration;
+using Pinyon.Store.Observation;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Implements a shard's operations on large values, which avoid copying a whole value: incremental writes through
+/// <see cref="UncommittedEntry"/>, pinning, and range reads.
+/// </summary>
+/// <param name="shardLock">The shard's lock.</param>
+/// <param name="readBuffer">The buffer that records reads for the eviction policy.</param>
+/// <param name="registry">The shard's entries and the data structures that track them.</param>
+/// <param name="writer">Allocates and commits uncommitted entries.</param>
+/// <param name="maxValueBytes">The maximum length of a value, in bytes.</param>
+internal sealed class LargeValueAccessor(
+    Lock shardLock, ReadBuffer readBuffer, EntryRegistry registry, ShardWriter writer, int maxValueBytes)
+    : IValueOwner
+{
+    private readonly WritePreconditionChecker _preconditions = new(registry);
+
+    public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
+    {
+        uncommitted = null;
+        lock (shardLock)
+        {
+            registry.ThrowIfClosed();
+            if (length > maxValueBytes || !writer.CanHold(key.Bytes.Length, (int)length))
+            {
+                registry.Counters.Refused++;
+                return BeginWriteStatus.TooLarge;
+            }
+
+            uint entry = writer.AllocateUncommitted(key, (int)length, now);
+            if (entry == 0) return BeginWriteStatus.Busy;
+            uncommitted = new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
+            return BeginWriteStatus.Started;
+        }
+    }
+
+    public WriteResult Commit(UncommittedEntry uncommitted, scoped in WriteOptions options, long now)
+    {
+        EntryKey key = uncommitted.HashedKey;
+        lock (shardLock)
+        {
+            // 1. Check the write's condition. If it fails, the entry stays uncommitted and the caller still owns it.
+            uint existing = registry.Find(key, now);
+            uint entry = _preconditions.ExcludeTombstone(existing);
+            bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(uncommitted.Entry, entry);
+            if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
+
+            // 2. If the new entry has already expired, discard it and remove the key's current entry.
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
+            if (expirationTime <= now)
+            {
+                uncommitted.Close();
+                writer.DiscardUncommitted(uncommitted.Entry);
+                return writer.ApplyExpiredWrite(entry, key, in options);
+            }
+
+            // 3. Commit the entry, replacing the key's current entry. On success, invalidate the caller's buffers so
+            //    that the value can no longer be modified.
+            StoreOutcome outcome = writer.Commit(uncommitted.Entry, existing != 0, key, in options, expirationTime, now);
+            if (outcome != StoreOutcome.NoSpace) uncommitted.Close();
+            return writer.RecordOutcome(outcome, key, in options);
+        }
+    }
+
+    public void Discard(uint uncommitted)
+    {
+        lock (shardLock)
+        {
+            if (!registry.IsClosed) writer.DiscardUncommitted(uncommitted);
+            else registry.Held.RemoveUncommitted(uncommitted);
+        }
+    }
+
+    /// <summary>
+    /// Pins a key's value for zero-copy reading, and records a cache hit or miss. Returns false if the key has no
+    /// entry, or if the limit for pinned memory is reached, in which case nothing is recorded.
+    /// </summary>
+    public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
+    {
+        pin = null;
+        lock (shardLock)
+        {
+            uint entry = registry.FindLive(key, now);
+            if (entry != 0 && !registry.Held.TryPin(entry)) return false;
+            bool isFull = entry == 0 ? readBuffer.RecordMiss(key.Hash) : readBuffer.RecordHit(entry, key.Hash);
+            if (isFull) readBuffer.DrainCurrentStripe(registry.Policy, registry.HotKeys, registry.Index, now);
+            if (entry == 0) return false;
+
+            registry.RestartTimeToIdle(entry, now);
+            EntryInfo info = registry.Memory.ReadInfo(entry, registry.Memory.ReadShape(entry));
+            pin = new EntryPin(this, entry, SegmentMemory.GetSegments(registry.Memory, entry), in info);
+            return true;
+        }
+    }
+
+    /// <inheritdoc cref="EntryStore.TryReadRange"/>
+    public bool TryReadRange(scoped EntryKey key, ulong version, long start, scoped Span<byte> target, long now)
+    {
+        lock (shardLock)
+        {
+            uint entry = registry.FindLive(key, now);
+            if (entry == 0) return false;
+            EntryShape shape = registry.Memory.ReadShape(entry);
+            if (registry.Memory.Version(entry) != version || shape.ValueLength - target.Length < start) return false;
+            var value = new PayloadReader(registry.Memory, entry, in shape);
+            value.Skip(shape.KeyLength + (int)start);
+            return value.TryCopyTo(target);
+        }
+    }
+
+    public void Unpin(uint entry)
+    {
+        lock (shardLock) registry.Held.Unpin(entry);
+    }
+
+    private bool IsValueGreater(uint uncommitted, uint entry)
+    {
+        EntryShape newShape = registry.Memory.ReadShape(uncommitted);
+        EntryShape currentShape = registry.Memory.ReadShape(entry);
+        var newValue = new PayloadReader(registry.Memory, uncommitted, in newShape);
+        var currentValue = new PayloadReader(registry.Memory, entry, in currentShape);
+        newValue.Skip(newShape.KeyLength);
+        currentValue.Skip(currentShape.KeyLength);
+        for (int remaining = Math.Min(newShape.ValueLength, currentShape.ValueLength); remaining > 0;)
+        {
+            ReadOnlySpan<byte> next = newValue.ReadNext(remaining);
+            int order = currentValue.CompareWith(next);
+            if (order != 0) return order > 0;
+            remaining -= next.Length;
+        }
+
+        return newShape.ValueLength > currentShape.ValueLength;
+    }
+}

@@ -1,0 +1,100 @@
+using Pinyon.Store.Entries;
+using Pinyon.Store.Index;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Buffers the keys and metadata of one bucket group during a scan, so that the scan's sink can be called after the
+/// shard's lock is released.
+/// </summary>
+internal sealed class ScanBuffer : IScanValueSource
+{
+    // The entries of one bucket group (at most about 90) are filtered in place under the shard's lock. The keys and
+    // metadata of matching entries are copied into reusable buffers, which the store retains for the next scan. A
+    // rejected entry therefore costs only one filter call, and nothing is allocated once the buffers are large enough.
+    // A value is copied only when the sink requests it, which takes the lock again.
+    private const int InitialKeyBufferBytes = 4 << 10;
+    private const int MaxRetainedKeyBufferBytes = 64 << 10;
+
+    private readonly ScanRecord[] _records = new ScanRecord[BucketGroup.MaxEntries];
+    private byte[] _keys = new byte[InitialKeyBufferBytes];
+    private byte[] _value = [];
+    private int _keyBytes;
+    private Shard? _shard;
+
+    /// <summary>The number of buffered entries, all of which matched the scan's filter.</summary>
+    public int Count { get; private set; }
+
+    /// <summary>Clears the buffer before a bucket group of <paramref name="shard"/> is scanned.</summary>
+    public void Begin(Shard shard)
+    {
+        _shard = shard;
+        _keyBytes = 0;
+        Count = 0;
+    }
+
+    /// <summary>
+    /// Finishes a scan call: releases the reference to the shard, and shrinks the key buffer if it has grown unusually
+    /// large.
+    /// </summary>
+    public void End()
+    {
+        _shard = null;
+        if (_keys.Length > MaxRetainedKeyBufferBytes) _keys = new byte[InitialKeyBufferBytes];
+    }
+
+    /// <summary>
+    /// Applies the scan's filter to an entry and, if the entry matches, buffers its key and metadata. The caller must
+    /// hold the shard's lock.
+    /// </summary>
+    public void AddIfMatches<TFilter>(EntryMemory memory, uint entry, ref TFilter filter)
+        where TFilter : IEntryFilter, allows ref struct
+    {
+        EntryShape shape = memory.ReadShape(entry);
+        EntryInfo info = memory.ReadInfo(entry, shape);
+        var payload = new PayloadReader(memory, entry, in shape);
+        ReadOnlySpan<byte> key = payload.ReadNext(shape.KeyLength);
+        bool isSegmented = key.Length < shape.KeyLength; // True if the key is so long that it continues in a segment.
+        if (isSegmented) key = CopyKey(memory, entry, in shape);
+        uint consumerMask = filter.GetConsumerMask(key, in info);
+        if (consumerMask == 0) return;
+
+        if (!isSegmented) key.CopyTo(GetKeyBuffer(key.Length));
+        _records[Count++] = new(_keyBytes, shape.KeyLength, consumerMask, info);
+        _keyBytes += shape.KeyLength;
+    }
+
+    /// <summary>Passes each buffered entry to the scan's sink. The caller must not hold the shard's lock.</summary>
+    public void Visit<TSink>(long now, ref TSink sink)
+        where TSink : IScanSink, allows ref struct
+    {
+        foreach (ScanRecord record in _records.AsSpan(0, Count))
+        {
+            ReadOnlySpan<byte> key = _keys.AsSpan(record.KeyStart, record.KeyLength);
+            EntryInfo info = record.Info;
+            var entry = new ScannedEntry(this, key, in info, record.ConsumerMask, now);
+            sink.Visit(in entry);
+        }
+    }
+
+    public bool TryCopyValue(scoped EntryKey key, long now, out ReadOnlySpan<byte> value, out EntryInfo info)
+    {
+        if (_value.Length == 0) _value = GC.AllocateUninitializedArray<byte>(ScannedEntry.MaxCopiedValueBytes);
+        bool isCopied = _shard!.TryCopyValue(key, now, _value, out info);
+        value = isCopied ? _value.AsSpan(0, (int)info.Length) : [];
+        return isCopied;
+    }
+
+    private ReadOnlySpan<byte> CopyKey(EntryMemory memory, uint entry, in EntryShape shape)
+    {
+        Span<byte> key = GetKeyBuffer(shape.KeyLength);
+        _ = new PayloadReader(memory, entry, in shape).TryCopyTo(key);
+        return key;
+    }
+
+    private Span<byte> GetKeyBuffer(int length)
+    {
+        if (_keys.Length - _keyBytes < length) Array.Resize(ref _keys, Math.Max(2 * _keys.Length, _keyBytes + length));
+        return _keys.AsSpan(_keyBytes, length);
+    }
+}

@@ -1,0 +1,66 @@
+using System.Numerics;
+using Pinyon.Store.Budget;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Chooses the number of shards for a store, divides the store's limits among them, and creates the shards.
+/// </summary>
+internal static class ShardPlanner
+{
+    private const int ShardsPerCore = 4;
+
+    // The minimum size of a shard. A smaller shard has too few entries for good eviction decisions, and too few pages
+    // for all size classes.
+    private const long MinShardBytes = 4 << 20;
+    private const long MinShardEntries = 4000;
+
+    /// <summary>
+    /// Returns the number of shards for a store: a power of two, up to four per core, and low enough that each shard
+    /// can hold the largest allowed entry.
+    /// </summary>
+    public static int GetShardCount(StoreOptions options, int cores)
+    {
+        long maxBySize = options.BudgetBytes / MinShardBytes;
+        if (options.MaxEntries > 0) maxBySize = Math.Min(maxBySize, options.MaxEntries / MinShardEntries);
+        long targetCount = Math.Clamp(maxBySize, 1, ShardsPerCore * (long)cores);
+        int count = 1 << BitOperations.Log2((ulong)targetCount);
+        while (count > 1 && !GetLimits(options, count).CanHold(EntryKey.MaxLength, options.MaxValueBytes)) count /= 2;
+        while (options.BudgetBytes / count > ShardLimits.MaxRegionBytes) count *= 2;
+        return count;
+    }
+
+    /// <summary>Creates a store's shards and the page regions that they share.</summary>
+    public static Shard[] CreateShards(StoreOptions options, int count, SharedShardState shared)
+    {
+        ShardLimits limits = GetLimits(options, count);
+        // The number of shards that get one extra entry, because MaxEntries may not divide evenly.
+        long remainder = options.MaxEntries % count;
+        int shardsPerRegion = (int)Math.Clamp(ShardLimits.MaxRegionBytes / limits.BudgetBytes, 1, count);
+        var shards = new Shard[count];
+        PageRegion? region = null;
+        for (int i = 0; i < count; i++)
+        {
+            int shardsInRegion = Math.Min(shardsPerRegion, count - i);
+            if (i % shardsPerRegion == 0) region = new PageRegion(shardsInRegion * limits.PageCount, limits.PageBytes);
+            ShardLimits shardLimits = i < remainder ? limits with { MaxEntries = limits.MaxEntries + 1 } : limits;
+            shards[i] = new Shard(in shardLimits, region!, (short)(i % shardsPerRegion), shared);
+        }
+
+        return shards;
+    }
+
+    /// <summary>
+    /// Returns the limits of each shard in a store with <paramref name="count"/> shards. The entry limit is rounded
+    /// down, so that the sum does not exceed the store's limit.
+    /// </summary>
+    public static ShardLimits GetLimits(StoreOptions options, int count) => new(
+        // Cap the budget at one region's size, which it can exceed if a low MaxEntries allows only a few shards.
+        Math.Min(options.BudgetBytes / count, ShardLimits.MaxRegionBytes),
+        options.MaxValueBytes,
+        options.MaxEntries / count,
+        BitOperations.Log2((uint)count),
+        options.Eviction,
+        ((long)options.WatermarkCount * sizeof(ulong) + count - 1) / count);
+}

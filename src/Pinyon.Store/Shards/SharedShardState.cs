@@ -1,0 +1,31 @@
+using Pinyon.Store.Budget;
+using Pinyon.Store.Eviction;
+using Pinyon.Store.Removals;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// The state that all shards of a store share: tombstone watermarks, midpoint LRU settings, and the quotas for
+/// uncommitted entries and pinned values.
+/// </summary>
+internal sealed class SharedShardState(StoreOptions options)
+{
+    private const int QuotaDivisor = 8;
+
+    public TombstoneWatermarks Watermarks { get; } = new(options);
+
+    public MidpointSettings Midpoint { get; } = new()
+    {
+        OldPercent = options.MidpointOldPercent,
+        PromotionMilliseconds = (int)options.MidpointOldTime.TotalMilliseconds,
+    };
+
+    /// <summary>The store-wide memory quota for uncommitted entries: one eighth of the budget.</summary>
+    public ByteQuota UncommittedQuota { get; } = new(options.BudgetBytes / QuotaDivisor);
+
+    /// <summary>
+    /// The store-wide memory quota for pinned values, including values whose entries were already removed: one eighth
+    /// of the budget.
+    /// </summary>
+    public ByteQuota PinQuota { get; } = new(options.BudgetBytes / QuotaDivisor);
+}

@@ -1,0 +1,155 @@
+using Pinyon.Store.Budget;
+using Pinyon.Store.Entries;
+using Pinyon.Store.Observation;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>Frees space in one shard before a write, by compacting fragmented pages and evicting entries.</summary>
+/// <param name="registry">The shard's entries and the data structures that track them.</param>
+/// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
+/// <param name="readBuffer">The buffered reads, which are applied to the eviction policy before it selects a victim.</param>
+internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequence, ReadBuffer readBuffer)
+{
+    // Space is freed before anything is written. TryMakeSpace evicts until the new entry's blocks and index position
+    // can be allocated, and its weight fits in both the policy's capacity and the budget. The eviction policy does not
+    // track the new entry yet, so no policy can evict it during its own write, and a stored value can always be read
+    // immediately.
+    //
+    // When no page is available and a size class has a page's worth of free blocks, the least used page of that class
+    // is compacted. Otherwise an entry is evicted, which frees its blocks. When no entries remain, the oldest tombstone
+    // is dropped.
+    private const int CapacityStepDivisor = 512;
+
+    private readonly SlabAllocator _allocator = registry.Allocator;
+    private readonly uint[] _compactionBuffer = new uint[registry.Allocator.Classes.GetBlocksPerPage(0)];
+    private readonly int _totalPages = (int)(registry.CapacityBytes / registry.Allocator.Classes.PageBytes);
+    private int _policyPages;
+
+    /// <summary>
+    /// Compacts pages and evicts entries until a new entry's blocks and index position can be allocated.
+    /// </summary>
+    /// <param name="plan">The blocks that the new entry needs.</param>
+    /// <param name="key">The new entry's key.</param>
+    /// <param name="added">The new entry's memory usage and eviction policy charge.</param>
+    /// <param name="replaces">
+    /// Whether the new entry will replace an existing entry or tombstone with the same key.
+    /// </param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>False if there is still not enough space and nothing is left to evict.</returns>
+    public bool TryMakeSpace(in BlockPlan plan, scoped EntryKey key, EntryWeight added, bool replaces, long now)
+    {
+        if (_allocator.IsFragmented && GetPagesNeeded(in plan, key.Hash) > 0) TryCompactPage(_allocator.FindMostFragmentedClass());
+        while (true)
+        {
+            if (!TryReservePolicyPages() || GetPagesNeeded(in plan, key.Hash) > _allocator.AvailablePages)
+            {
+                int mostFragmented = _allocator.FindMostFragmentedClass();
+                if (mostFragmented >= 0 && TryCompactPage(mostFragmented)) continue;
+                if (TryEvict(now))
+                {
+                    LowerCapacity(GetNetWeight(key, added, replaces).PolicyCharge);
+                    continue;
+                }
+
+                if (registry.TryDropTombstone() || TryShrinkIndex()) continue;
+                return false;
+            }
+
+            // There are enough pages. Continue until the entry also fits the policy's capacity and the budget, or
+            // until no other entry is left to evict.
+            if (FitsCapacity(GetNetWeight(key, added, replaces))) return true;
+            if (TryRaiseCapacity(GetPagesNeeded(in plan, key.Hash))) continue;
+            if (!TryEvict(now)) return true;
+        }
+    }
+
+    /// <summary>
+    /// Returns whether an entry with the given blocks could be stored if all unpinned entries were evicted.
+    /// </summary>
+    public bool CanFitAfterEviction(in BlockPlan plan, ulong hash) =>
+        GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages
+        || plan.FitsInEmptyShard(_totalPages - _policyPages - _allocator.PinnedPages);
+
+    /// <summary>
+    /// Returns whether enough pages are available for an entry's blocks and index position without evicting or
+    /// compacting.
+    /// </summary>
+    public bool HasEnoughPages(in BlockPlan plan, ulong hash) => GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages;
+
+    // Returns the net weight that a write adds. The replaced entry is looked up on every call, because it may have been
+    // evicted in the meantime.
+    private EntryWeight GetNetWeight(scoped EntryKey key, EntryWeight added, bool replaces) =>
+        replaces ? added - registry.GetWeight(key) : added;
+
+    private bool FitsCapacity(EntryWeight growth)
+    {
+        bool fitsPolicy = growth.PolicyCharge <= 0 || registry.Policy.TotalCharge + growth.PolicyCharge <= registry.Policy.Capacity;
+        return fitsPolicy && registry.Bytes + growth.Bytes <= registry.CapacityBytes;
+    }
+
+    private int GetPagesNeeded(in BlockPlan plan, ulong hash) =>
+        plan.GetPagesNeeded(_allocator) + registry.Index.GetPagesNeeded(hash);
+
+    // Reserves as many allocator pages as the eviction policy's tables have grown by, so that the shard stays within
+    // its budget. Returns false if not enough pages are available.
+    private bool TryReservePolicyPages()
+    {
+        long grownBytes = Math.Max(0, registry.PolicyGrowthBytes);
+        int pageBytes = _allocator.Classes.PageBytes;
+        int requiredPages = (int)((grownBytes + pageBytes - 1) / pageBytes);
+        if (requiredPages > _policyPages && !_allocator.TryReservePages(requiredPages - _policyPages)) return false;
+        if (requiredPages < _policyPages) _allocator.UnreservePages(_policyPages - requiredPages);
+        _policyPages = requiredPages;
+        return true;
+    }
+
+    private bool TryShrinkIndex()
+    {
+        sequence.BeginWrite();
+        bool freed = registry.Index.TryShrinkIfEmpty();
+        sequence.EndWrite();
+        return freed;
+    }
+
+    private bool TryEvict(long now)
+    {
+        readBuffer.DrainAll(registry.Policy, registry.HotKeys, registry.Index, now);
+        return registry.TryEvict(now);
+    }
+
+    // Adapts the eviction policy's capacity to fragmentation. When pages run out, this method lowers the capacity to
+    // slightly below the current total charge. TryRaiseCapacity raises it again while spare pages remain.
+    private void LowerCapacity(long growth)
+    {
+        if (registry.CountsEntries) return;
+        long totalCharge = registry.Policy.TotalCharge + growth;
+        registry.Policy.Capacity = Math.Max(registry.CapacityBytes / 2, totalCharge - totalCharge / CapacityStepDivisor);
+    }
+
+    private bool TryRaiseCapacity(int pagesNeeded)
+    {
+        long maxCapacity = registry.CapacityBytes;
+        int pageBytes = _allocator.Classes.PageBytes;
+        int spare = 1 + (int)(maxCapacity / pageBytes / CapacityStepDivisor);
+        if (registry.CountsEntries || registry.Policy.Capacity >= maxCapacity) return false;
+        if (_allocator.AvailablePages - pagesNeeded <= spare) return false;
+        registry.Policy.Capacity = Math.Min(maxCapacity, registry.Policy.Capacity + pageBytes);
+        return true;
+    }
+
+    private bool TryCompactPage(int sizeClass)
+    {
+        int count = _allocator.BeginCompaction(sizeClass, _compactionBuffer);
+        foreach (uint block in _compactionBuffer.AsSpan(0, count))
+        {
+            sequence.BeginWrite();
+            if (sizeClass == _allocator.Classes.QuarterSegmentClass) registry.Blocks.MoveSegment(block);
+            else registry.Move(block);
+            sequence.EndWrite();
+        }
+
+        _allocator.EndCompaction();
+        return count > 0;
+    }
+}

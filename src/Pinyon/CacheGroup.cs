@@ -1,0 +1,396 @@
+using Pinyon.Groups;
+using Pinyon.Groups.Calls;
+using Pinyon.Peers;
+using Pinyon.Peers.Details;
+
+namespace Pinyon;
+
+/// <summary>
+/// A named, distributed cache with its own keys and options. Any node can read and write any key; each request is
+/// routed to the member that owns the key.
+/// </summary>
+/// <remarks>
+/// Every operation completes within <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a
+/// <see cref="CacheException"/>. After a write has succeeded, no node returns an older value, as long as the members
+/// agree on the member list and can reach each other. All members of this class are thread-safe.
+/// </remarks>
+/// <example>
+/// <code>
+/// var users = node.GetGroup("users");
+/// await users.SetAsync("user:42", new CacheValue("Ada"u8.ToArray(), TimeToLive: TimeSpan.FromMinutes(5)));
+/// if (await users.GetAsync("user:42") is { } entry)
+/// {
+///     Console.WriteLine(Encoding.UTF8.GetString(entry.Value.Span));
+/// }
+/// </code>
+/// </example>
+public sealed class CacheGroup
+{
+    private readonly RequestRouter _router;
+    private readonly Broadcaster _broadcaster;
+    private readonly KeyExplainer _explainer;
+    private readonly AtomicUpdateClient _updater;
+    private readonly ClusterScanner _scanner;
+
+    internal CacheGroup(RequestRouter router, Broadcaster broadcaster, KeyExplainer explainer, ClusterScanner scanner)
+    {
+        _router = router;
+        _broadcaster = broadcaster;
+        _explainer = explainer;
+        _scanner = scanner;
+        _updater = new AtomicUpdateClient(router);
+    }
+
+    /// <summary>The group's name, which is the same on every member.</summary>
+    public string Name => _router.LocalGroup.Name;
+
+    /// <summary>
+    /// Returns an adapter that lets an in-process object cache (L1) use this group as its distributed tier (L2).
+    /// </summary>
+    internal L2Cache AsL2Cache() => _router.AsL2Cache();
+
+    /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
+    public GroupStatistics Statistics => _router.LocalGroup.Statistics;
+
+    /// <summary>
+    /// Gets the entry for <paramref name="key"/>. On a miss in a group with a loader, the key's owner loads the value
+    /// once for all concurrent callers.
+    /// </summary>
+    /// <returns>
+    /// The entry, or null if the loader reports that the key does not exist, or if the key is not cached and the group
+    /// has no loader.
+    /// </returns>
+    /// <exception cref="CacheException">The key's owner could not be reached, or the load failed.</exception>
+    public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+
+    /// <summary>
+    /// Opens the value of a key as a stream. Loads a missing key in the same way as <see cref="GetAsync"/>.
+    /// </summary>
+    /// <remarks>
+    /// A value above 64 KB is streamed from its owner's store instead of being copied, and its memory stays pinned
+    /// until the stream is disposed. Open streams may pin an eighth of the group's memory; further readers then wait.
+    /// </remarks>
+    /// <returns>A stream that the caller must dispose, or null if the key has no value.</returns>
+    /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
+    /// <example>
+    /// <code>
+    /// await using CacheEntryStream? film = await group.OpenReadAsync("film:7");
+    /// if (film is not null) await film.CopyToAsync(response.Body);
+    /// </code>
+    /// </example>
+    public async ValueTask<CacheEntryStream?> OpenReadAsync(
+        CacheKey key, CancellationToken cancellationToken = default) =>
+        await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+
+    /// <summary>
+    /// Reads a key like <see cref="OpenReadAsync"/>, but allocates no stream for a small value. A value above 64 KB is
+    /// returned in <see cref="CacheEntry.Stream"/>, which the caller must dispose.
+    /// </summary>
+    internal ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _router.ReadAsync(key, load: true, streamLargeValue: true, cancellationToken);
+
+    /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
+    /// <returns>The entry, or null if the key is not cached.</returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
+
+    /// <summary>
+    /// Gets several entries, with one request to each owner, and a second request if the owner must load some keys.
+    /// </summary>
+    /// <remarks>
+    /// The missing keys of one owner are passed to the group's batch loader together, if the group has one. A key that
+    /// fails does not affect the other keys; check <see cref="BatchGetResult.Error"/>.
+    /// </remarks>
+    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
+    public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
+    {
+        ItemOutcome[] answers = await _router.ReadManyAsync([.. keys.Select(ItemMapper.ToItem)], cancellationToken);
+        return [.. answers.Select((answer, i) => new BatchGetResult(
+            keys[i], answer.Error is null ? ItemMapper.ToEntry(answer.Result) : null, answer.Error))];
+    }
+
+    /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
+    /// <exception cref="CacheException">
+    /// The write failed or its outcome is unknown; see <see cref="CacheException.Failure"/>.
+    /// </exception>
+    public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
+        await _router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
+
+    /// <summary>
+    /// Stores <paramref name="value"/> only if <paramref name="condition"/> holds. The key's owner checks the condition
+    /// and writes in one atomic step.
+    /// </summary>
+    /// <returns>Whether the value was stored, and the entry's current version.</returns>
+    /// <exception cref="CacheException">
+    /// The write failed or its outcome is unknown. A request that was sent but got no reply fails with
+    /// <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
+    /// </exception>
+    public async ValueTask<SetResult> TrySetAsync(
+        CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value) with { When = condition.When, ExpectedVersion = condition.ExpectedVersion };
+        PeerResult result = await _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+        return new SetResult(result.Status is PeerStatus.Stored, result.Version);
+    }
+
+    /// <summary>Stores several values, with one request to each owner. The batch is not atomic.</summary>
+    /// <remarks>
+    /// If a key occurs more than once, only its last value is written, and every occurrence reports the result of that
+    /// write.
+    /// </remarks>
+    /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
+    /// <example>
+    /// <code>
+    /// var results = await group.SetManyAsync([new("a", new CacheValue(first)), new("b", new CacheValue(second))]);
+    /// foreach (BatchSetResult result in results.Where(result => !result.IsStored))
+    /// {
+    ///     Console.WriteLine($"{result.Key}: {result.Error}");
+    /// }
+    /// </code>
+    /// </example>
+    public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
+        IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
+    {
+        // Send only the last value of each key. Two values could travel on different connections and be reordered.
+        KeyValuePair<CacheKey, CacheValue>[] last = [.. values.Reverse().DistinctBy(pair => pair.Key).Reverse()];
+        PeerItem[] items = [.. last.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
+        ItemOutcome[] answers = await _router.ExecuteAsync(PeerOperation.Set, items, cancellationToken);
+
+        Dictionary<CacheKey, CacheException>? errors = null;
+        for (int i = 0; i < answers.Length; i++)
+        {
+            if (answers[i].Error is not { } error) continue;
+            errors ??= [];
+            errors[last[i].Key] = error;
+        }
+
+        var results = new BatchSetResult[values.Count];
+        for (int i = 0; i < results.Length; i++)
+        {
+            CacheKey key = values[i].Key;
+            results[i] = new BatchSetResult(key, errors?.GetValueOrDefault(key));
+        }
+
+        return results;
+    }
+
+    /// <summary>Removes the entry for <paramref name="key"/>.</summary>
+    /// <returns>True if an entry was removed; false if the key had no entry.</returns>
+    /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
+    public async ValueTask<bool> RemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, ItemMapper.ToItem(key), cancellationToken);
+        return result.Status is PeerStatus.Found;
+    }
+
+    /// <summary>
+    /// Removes the entry for <paramref name="key"/> only if the entry's version equals <paramref name="version"/>.
+    /// </summary>
+    /// <returns>True if the entry was removed; false if the key has no entry or the version differs.</returns>
+    /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
+    public async ValueTask<bool> RemoveAsync(
+        CacheKey key, ulong version, CancellationToken cancellationToken = default)
+    {
+        PeerItem item = ItemMapper.ToItem(key) with { When = Store.Condition.IfVersion, ExpectedVersion = version };
+        PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, item, cancellationToken);
+        return result.Status is PeerStatus.Found;
+    }
+
+    /// <summary>Removes several entries, with one request to each owner. The batch is not atomic.</summary>
+    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
+    public async ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
+    {
+        PeerItem[] items = [.. keys.Select(ItemMapper.ToItem)];
+        ItemOutcome[] answers = await _router.ExecuteAsync(PeerOperation.Delete, items, cancellationToken);
+        return [.. answers.Select((answer, i) => new BatchRemoveResult(
+            keys[i], answer.Error is null && answer.Result.Status is PeerStatus.Found, answer.Error))];
+    }
+
+    // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An
+    // existing entry retains its flags, tags and expiration unless the method replaces them. Updates never call the
+    // loader, so a key that is not cached counts as absent.
+
+    /// <summary>
+    /// Atomically adds <paramref name="delta"/> to a value that holds a 64-bit integer as decimal text, such as
+    /// <c>-17</c>.
+    /// </summary>
+    /// <param name="key">The key of the counter.</param>
+    /// <param name="delta">The amount to add, which may be negative.</param>
+    /// <param name="initialValue">
+    /// The starting number (0 if the bytes are empty), flags, expiration and tags for a new entry. Ignored if the key
+    /// already has an entry.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new value of the counter.</returns>
+    /// <exception cref="CacheException">
+    /// The value is not an integer (<see cref="CacheFailure.NotANumber"/>; leading zeros, a plus sign and spaces are
+    /// not accepted), the sum overflows (<see cref="CacheFailure.Overflow"/>), or the write failed. A request that was
+    /// sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
+    /// </exception>
+    public ValueTask<long> IncrementAsync(
+        CacheKey key, long delta = 1, CacheValue initialValue = default, CancellationToken cancellationToken = default) =>
+        _updater.IncrementAsync(key, delta, initialValue, cancellationToken);
+
+    /// <summary>
+    /// Atomically appends bytes to the value of <paramref name="key"/>, creating the entry if it does not exist.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="value">
+    /// The bytes to append. The flags, expiration and tags are used only if a new entry is created.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new length of the value, in bytes.</returns>
+    /// <exception cref="CacheException">
+    /// The new value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<long> AppendAsync(
+        CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
+        _updater.AppendAsync(key, value, cancellationToken);
+
+    /// <summary>
+    /// Atomically overwrites part of a value, starting at <paramref name="offset"/>. A value that is shorter than the
+    /// offset is padded with zeros.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="offset">The zero-based position of the first byte to overwrite.</param>
+    /// <param name="value">
+    /// The bytes to write. If they are empty, only the entry's idle timer is reset. The flags, expiration and tags are
+    /// used only if a new entry is created.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>The new length of the value in bytes, or 0 if the key still has no entry.</returns>
+    /// <exception cref="CacheException">
+    /// The new value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<long> SetRangeAsync(
+        CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken = default) =>
+        _updater.SetRangeAsync(key, offset, value, cancellationToken);
+
+    /// <summary>Atomically stores <paramref name="value"/> and returns the entry that it replaces.</summary>
+    /// <returns>The previous entry with its previous version, or null if the key had no entry.</returns>
+    /// <exception cref="CacheException">
+    /// The value is too large (<see cref="CacheFailure.TooLarge"/>), the write failed, or its outcome is unknown
+    /// (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<CacheEntry?> GetAndSetAsync(
+        CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
+        _updater.GetAndSetAsync(key, value, cancellationToken);
+
+    /// <summary>Atomically removes the entry for <paramref name="key"/> and returns it.</summary>
+    /// <returns>The removed entry, or null if the key had no entry.</returns>
+    /// <exception cref="CacheException">
+    /// The removal failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _updater.GetAndRemoveAsync(key, cancellationToken);
+
+    /// <summary>Sets the entry's time to live, starting now. The time to idle is unchanged.</summary>
+    /// <returns>True if the entry exists and was updated.</returns>
+    /// <exception cref="CacheException">
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<bool> ExpireAsync(
+        CacheKey key, TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
+        _updater.SetExpirationAsync(key, PeerUpdateKind.Expire, timeToLive, null, cancellationToken);
+
+    /// <summary>
+    /// Sets the entry's time to live, starting now, and its time to idle. Null removes the respective limit, even if
+    /// the group has a default.
+    /// </summary>
+    /// <returns>True if the entry exists and was updated.</returns>
+    /// <exception cref="CacheException">
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<bool> ExpireAsync(
+        CacheKey key, TimeSpan? timeToLive, TimeSpan? timeToIdle, CancellationToken cancellationToken = default) =>
+        _updater.SetExpirationAsync(key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
+
+    /// <summary>
+    /// Removes the entry's time to live. The entry then stays until it is removed, is evicted or exceeds its time to
+    /// idle.
+    /// </summary>
+    /// <returns>True if the entry exists and had a time to live.</returns>
+    /// <exception cref="CacheException">
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    public ValueTask<bool> PersistAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _updater.SetExpirationAsync(key, PeerUpdateKind.Persist, null, null, cancellationToken);
+
+    /// <summary>
+    /// Resets the entry's idle timer and returns its metadata without the value. Never calls the loader.
+    /// </summary>
+    /// <returns>The entry's metadata, or null if the key has no entry.</returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _updater.TouchAsync(key, cancellationToken);
+
+    // The following methods span all keys of the group, on all members.
+
+    /// <summary>
+    /// Returns one page of the group's keys, using one request to one member. Call it repeatedly to scan the cluster.
+    /// </summary>
+    /// <remarks>
+    /// A key that exists during the whole scan, and whose slot does not migrate, is returned at least once. Keys that
+    /// are added or removed during the scan may or may not be returned, and a key may be returned twice. Scanning does
+    /// not reset idle timers, except for loaded or tagged entries above 64 KB.
+    /// </remarks>
+    /// <param name="cursor">
+    /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
+    /// </param>
+    /// <param name="count">
+    /// The approximate number of entries to examine. It must be at least 1 and is capped at 10,000.
+    /// </param>
+    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <exception cref="CacheException">
+    /// The member that is being scanned did not reply. You can retry with the same cursor.
+    /// </exception>
+    public ValueTask<ScanPage> ScanAsync(
+        ScanCursor cursor,
+        int count,
+        KeyPattern pattern = default,
+        CancellationToken cancellationToken = default) =>
+        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
+
+    /// <summary>
+    /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a
+    /// time. A key may be returned twice.
+    /// </summary>
+    /// <exception cref="CacheException">A member did not reply.</exception>
+    public IAsyncEnumerable<CacheKey> ScanAllAsync(
+        KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
+        _scanner.ListAllAsync(pattern, cancellationToken);
+
+    /// <summary>
+    /// Counts the group's entries across the whole cluster, excluding replicas. The cost is linear: every entry is
+    /// examined, in requests of 100,000 entries.
+    /// </summary>
+    /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
+    public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
+        _scanner.CountAsync(cancellationToken);
+
+    /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
+    /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
+    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
+        _broadcaster.BroadcastAsync(
+            PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), _router.CreateDeadline(), cancellationToken);
+
+    /// <summary>Removes all entries of the group, on every member.</summary>
+    /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>
+    public ValueTask ClearAsync(CancellationToken cancellationToken = default) =>
+        _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);
+
+    /// <summary>
+    /// Returns diagnostic information about a key: its slot, owner and replicas, and the state of its entry.
+    /// </summary>
+    /// <remarks>The call counts as a read at the key's owner, so it resets the entry's idle timer.</remarks>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _explainer.ExplainAsync(key, cancellationToken);
+}

@@ -1,0 +1,46 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Observation;
+using Pinyon.Peers;
+using Pinyon.Peers.Details;
+
+namespace Pinyon.Cluster;
+
+/// <summary>Logs when members join or leave the cluster, and when they become reachable or unreachable.</summary>
+internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IViewObserver
+{
+    public void OnLinkOpened(MemberLink link, PeerHello hello) =>
+        NodeLog.LinkOpened(node.Logger, link.Member.Name, link.Member.Address.ToString());
+
+    public void OnLinkDown(MemberLink link, PeerException reason)
+    {
+        if (link.IsLeaving || node.IsLeaving) return;
+        string name = link.Member.Name;
+        string address = link.Member.Address.ToString();
+        // Connection errors start with the member's name and address, which the log line already contains.
+        string prefix = $"{name} ({address}) ";
+        string description = reason.Message.StartsWith(prefix, StringComparison.Ordinal)
+            ? reason.Message[prefix.Length..]
+            : $"cannot be reached: {reason.Message}";
+        NodeLog.LinkDown(node.Logger, name, address, description.TrimEnd('.'));
+    }
+
+    public void OnViewChanged(ClusterView before, ClusterView after)
+    {
+        if (!node.Logger.IsEnabled(LogLevel.Information)) return;
+
+        // A restarted member is logged as joined. Departures are compared by name, so it is not also logged as gone.
+        string joined = FormatNames(GetOtherMembers(after).Except(GetOtherMembers(before)));
+        string left = FormatNames(GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));
+        if (joined.Length > 0) NodeLog.MembersJoined(node.Logger, after.Members.Length, after.RingChecksum, joined);
+        if (left.Length > 0) NodeLog.MembersLeft(node.Logger, after.Members.Length, after.RingChecksum, left);
+    }
+
+    private static string NameOf(Member member) => member.Name;
+
+    private static string FormatNames(IEnumerable<Member> members) =>
+        string.Join(", ", members.Select(member => member.Weight > 0 ? member.Name : $"{member.Name} (lite member)"));
+
+    private static IEnumerable<Member> GetOtherMembers(ClusterView view) => view.Members
+        .Where(member => member.Name != view.Self.Name)
+        .Concat(view.LiteMemberLinks.Select(link => link.Member));
+}

@@ -1,0 +1,115 @@
+using System.Diagnostics;
+
+namespace Pinyon.Cluster;
+
+/// <summary>
+/// Queues newly loaded entries, of all groups, and replicates them to one member in batches in the background.
+/// </summary>
+/// <param name="replica">The link to the member that stores the replicas.</param>
+internal sealed class ReplicationQueue(MemberLink replica)
+{
+    // One call is in flight at a time. Each call carries the consecutive queued keys of one group. The queue stores
+    // only keys, and values are read when they are sent. A slow replica therefore costs at most the memory of one call
+    // plus 65,536 keys or 8 MB of keys.
+
+    private const int MaxQueuedKeys = 65_536;
+    private const int MaxKeysPerBatch = 512;
+
+    /// <summary>
+    /// The maximum total size of the queued keys, in bytes. A single key can be up to 65,535 bytes long.
+    /// </summary>
+    private const long MaxQueuedBytes = 8 << 20;
+
+    /// <summary>The total key size, in bytes, at which no more keys are added to a batch.</summary>
+    private const long MaxKeyBytesPerBatch = 1 << 20;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<(IReplicationSource Source, ReplicaWrite Write)> _queue = [];
+    private TaskCompletionSource? _closed;
+    private long _queuedBytes;
+    private bool _isSending;
+
+    /// <summary>
+    /// Queues entries for replication and starts sending them. Entries that do not fit are queued as hints instead.
+    /// </summary>
+    public void Add(IReplicationSource source, IReadOnlyList<ReplicaWrite> writes)
+    {
+        lock (_lock)
+        {
+            int enqueued = 0;
+            while (enqueued < writes.Count && TryEnqueueLocked(source, writes[enqueued])) enqueued++;
+            if (enqueued < writes.Count) source.QueueHints(replica, [.. writes.Skip(enqueued)]);
+            if (_isSending) return;
+            _isSending = true;
+        }
+
+        _ = SendAllAsync();
+    }
+
+    /// <summary>
+    /// Closes the queue and discards the queued keys. The task completes when the call in flight, if any, has finished.
+    /// </summary>
+    public Task CloseAsync()
+    {
+        lock (_lock)
+        {
+            _queue.Clear();
+            _queuedBytes = 0;
+            _closed ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            if (!_isSending) _closed.TrySetResult();
+            return _closed.Task;
+        }
+    }
+
+    private bool TryEnqueueLocked(IReplicationSource source, in ReplicaWrite write)
+    {
+        long bytes = _queuedBytes + write.Key.Bytes.Length;
+        if (_closed is not null || _queue.Count == MaxQueuedKeys || bytes > MaxQueuedBytes) return false;
+        _queuedBytes = bytes;
+        _queue.Enqueue((source, write));
+        return true;
+    }
+
+    private async Task SendAllAsync()
+    {
+        // This background loop must not become part of the trace of the request that started it.
+        Activity.Current = null;
+        while (DequeueBatch(out IReplicationSource? source) is { Count: > 0 } writes)
+        {
+            try
+            {
+                await source!.SendAsync(replica, writes);
+            }
+            catch (Exception)
+            {
+                // After any failure, queue the batch as hints so that this loop continues and the queue can be closed.
+                source!.QueueHints(replica, writes);
+            }
+        }
+    }
+
+    private List<ReplicaWrite> DequeueBatch(out IReplicationSource? source)
+    {
+        List<ReplicaWrite> batch = [];
+        source = null;
+        long bytes = 0;
+        lock (_lock)
+        {
+            while (batch.Count < MaxKeysPerBatch && bytes < MaxKeyBytesPerBatch
+                && _queue.TryPeek(out (IReplicationSource Source, ReplicaWrite Write) first)
+                && (source is null || source == first.Source))
+            {
+                source = first.Source;
+                batch.Add(_queue.Dequeue().Write);
+                bytes += first.Write.Key.Bytes.Length;
+            }
+
+            _queuedBytes -= bytes;
+
+            _isSending = batch.Count > 0;
+            if (!_isSending) _closed?.TrySetResult();
+        }
+
+        return batch;
+    }
+}

@@ -1,0 +1,103 @@
+using Pinyon.Routing;
+
+namespace Pinyon.Cluster.Slots;
+
+/// <summary>
+/// A per-slot write barrier. It lets a view change wait for the in-flight writes to slots that this node stops serving,
+/// so that no write is applied or acknowledged after its slot has migrated.
+/// </summary>
+internal sealed class SlotWriteBarrier
+{
+    // A write can wait up to a second for the read leases of unresponsive members. If its slot migrates meanwhile, the
+    // write must not be applied here, and must not be acknowledged after the slot's entries have been sent to the new
+    // owner. Each slot therefore has an epoch and a count of the writes that entered in that epoch:
+    //
+    //   write                                          view change
+    //   enter: count the write in the slot's epoch
+    //   check that the current view serves the slot    publish the new view
+    //   invalidate near caches                         drain: start a new epoch in each lost slot,
+    //   under the key's lock: is the epoch unchanged?         then wait for the previous epoch's writes
+    //     yes: apply, replicate, acknowledge
+    //     no:  reply `moved`
+    //   exit: decrement the count ───────────────────► the slot's entries may now be migrated or dropped
+    //
+    // A write increments the count before it reads the view, and a view change publishes the view before it reads the
+    // counts, with a full fence in between on both sides. So either the write sees the new view, or the view change
+    // sees the write.
+    //
+    // Only the writes of the previous epoch are awaited. Later writes may keep arriving indefinitely, because requests
+    // that another member has redirected here are served regardless of this node's view.
+    //
+    // A write costs two interlocked operations. Each of the 16,384 slots has one 64-bit word (128 KiB in total):
+    //
+    //   epoch (high 32 bits) | in-flight writes that entered in this epoch (low 32 bits)
+
+    private const int CountBits = 32;
+
+    private readonly ulong[] _slots = new ulong[KeySlot.Count];
+    private TaskCompletionSource? _drained;
+    private int _drainingWrites;
+
+    /// <summary>
+    /// Registers an in-flight write to the slot. Read the cluster view only after this call, and call
+    /// <see cref="Exit"/> exactly once when the write finishes.
+    /// </summary>
+    /// <returns>The slot's current epoch, to be passed to <see cref="IsCurrentEpoch"/> and <see cref="Exit"/>.</returns>
+    public int Enter(int slot) => GetEpoch(Interlocked.Increment(ref _slots[slot]));
+
+    /// <summary>
+    /// Returns true if the slot is still in the <paramref name="epoch"/> in which a write entered, which means that the
+    /// slot has not migrated since. Call this while holding the key's lock.
+    /// </summary>
+    public bool IsCurrentEpoch(int slot, int epoch) => GetEpoch(Volatile.Read(ref _slots[slot])) == epoch;
+
+    /// <summary>Unregisters an in-flight write after it has been acknowledged or rejected.</summary>
+    public void Exit(int slot, int epoch)
+    {
+        ref ulong word = ref _slots[slot];
+        ulong seen = Volatile.Read(ref word);
+        while (GetEpoch(seen) == epoch)
+        {
+            ulong found = Interlocked.CompareExchange(ref word, seen - 1, seen);
+            if (found == seen) return;
+            seen = found;
+        }
+
+        // The write's epoch has ended, so a view change is waiting for this write. The last such write signals it.
+        if (Interlocked.Decrement(ref _drainingWrites) == 0) Volatile.Read(ref _drained)?.TrySetResult();
+    }
+
+    /// <summary>
+    /// Starts a new epoch in each of the given slots, and completes when all writes that entered those slots earlier
+    /// have exited. Calls must not overlap.
+    /// </summary>
+    /// <param name="lostSlots">The slots that this node stopped serving in the view that was just published.</param>
+    public Task DrainAsync(SlotSet lostSlots)
+    {
+        var drained = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Volatile.Write(ref _drained, drained);
+        int inFlight = 0;
+        foreach (int slot in lostSlots) inFlight += AdvanceEpoch(ref _slots[slot]);
+
+        // Writes that exited during the loop have already decremented the counter below zero, so the sum is zero only
+        // if all of them have exited.
+        if (Interlocked.Add(ref _drainingWrites, inFlight) == 0) drained.TrySetResult();
+        return drained.Task;
+    }
+
+    /// <summary>Atomically increments the epoch in a slot's word and resets its write count.</summary>
+    /// <returns>The number of writes from the previous epoch that are still in flight.</returns>
+    private static int AdvanceEpoch(ref ulong word)
+    {
+        ulong seen = Volatile.Read(ref word);
+        while (true)
+        {
+            ulong next = ((seen >> CountBits) + 1) << CountBits;
+            ulong found = Interlocked.CompareExchange(ref word, next, seen);
+            if (found == seen) return (int)(uint)seen;
+            seen = found;
+        }
+    }
+
+    private static int GetEpoch(ulong word) => (int)(word >> CountBits);
+}

@@ -1,0 +1,50 @@
+namespace Pinyon.Entries;
+
+/// <summary>
+/// Computes the expiration times of entries from a group's defaults and jitter. All times are in milliseconds, and 0
+/// means no limit.
+/// </summary>
+internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
+{
+    /// <summary>
+    /// The maximum lifetime of a near-cache entry, in milliseconds. The periodic re-read shows the owner that the key
+    /// is still in use, for eviction and time to idle, and lets the owner drop its record of old lease holders.
+    /// </summary>
+    public const long MaxNearCacheLifetime = 10_000;
+
+    /// <summary>The time for which a tombstone records that an entry was removed, in milliseconds.</summary>
+    public const long TombstoneLifetime = 600_000;
+
+    private readonly Jitter _jitter = new(options.JitterRatio, seed);
+    private readonly long _timeToLive = ToMilliseconds(options.TimeToLive);
+    private readonly long _timeToIdle = ToMilliseconds(options.TimeToIdle);
+    private readonly long _refreshAfter = ToMilliseconds(options.RefreshAfter);
+    private readonly long _notFoundTimeToLive = ToMilliseconds(options.NotFoundTimeToLive);
+
+    public long StaleIfError { get; } = ToMilliseconds(options.StaleIfError);
+
+    /// <summary>
+    /// Converts a duration to milliseconds, or null to 0. Rounds up, so that a positive duration never becomes 0, which
+    /// means no limit.
+    /// </summary>
+    public static long ToMilliseconds(TimeSpan? time) => (long)Math.Ceiling(time?.TotalMilliseconds ?? 0);
+
+    public static long SaturatingAdd(long left, long right) =>
+        left > long.MaxValue - right ? long.MaxValue : left + right;
+
+    /// <summary>Converts a remaining time to an absolute time. Zero means "never" and is returned unchanged.</summary>
+    public static long ToAbsolute(long remaining, long now) => remaining == 0 ? 0 : SaturatingAdd(now, remaining);
+
+    /// <summary>
+    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. A moment of 0 means "never" and returns 0.
+    /// </summary>
+    public static long ToRemaining(long absoluteTime, long now) => absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);
+
+    public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
+
+    public long GetTimeToIdle(long requested) => requested != 0 ? requested : _timeToIdle;
+
+    public long GetRefreshAfter() => _jitter.Shorten(_refreshAfter);
+
+    public long GetNotFoundTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_notFoundTimeToLive);
+}

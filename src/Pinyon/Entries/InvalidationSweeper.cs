@@ -1,0 +1,74 @@
+using Pinyon.Routing;
+using Pinyon.Store;
+using Pinyon.Versions;
+
+namespace Pinyon.Entries;
+
+/// <summary>
+/// Incrementally scans a group's store to remove the entries that watermarks have invalidated, and drops watermarks
+/// that are no longer needed.
+/// </summary>
+internal sealed class InvalidationSweeper(
+    EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, HybridClock clock, MonotonicTime time)
+{
+    // Every tag removal starts a scan of all older entries, so the scan must not disturb the entries that remain. A
+    // normal lookup would count as a hit, reset the idle timer and copy the value. The sweep therefore uses only the
+    // data that the store's scan provides, and does a lookup only for entries above 64 KiB that have a prefix.
+
+    private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
+
+    /// <summary>The interval between checks for tag watermarks that can be dropped, in milliseconds.</summary>
+    private const long DropInterval = 10_000;
+
+    private ulong _cursor;
+    private ulong _targetVersion;
+    private ulong _sweptVersion;
+    private long _lastDropAt;
+
+    /// <summary>
+    /// Whether old tag watermarks must be retained, because a member is down and may have missed them.
+    /// </summary>
+    public bool RetainWatermarks { get; set; }
+
+    /// <summary>Advances the sweep by about <paramref name="count"/> entries. This method is not thread-safe.</summary>
+    public void Step(int count)
+    {
+        if (_cursor == 0)
+        {
+            DropOldWatermarks();
+            // Begin the sweep before reading the target, so that any watermark raised above the target is retained.
+            watermarks.BeginSweep();
+            _targetVersion = watermarks.Highest;
+            if (_targetVersion == _sweptVersion && !watermarks.HasSlotWatermarks) return;
+        }
+
+        var visitor = new SweepVisitor(this, _targetVersion);
+        _cursor = store.Scan(_cursor, count, time.Now, ref visitor, ref visitor);
+        if (_cursor != 0) return;
+        _sweptVersion = _targetVersion;
+        watermarks.EndSweep();
+    }
+
+    private void DropOldWatermarks()
+    {
+        long now = time.Now;
+        if (_sweptVersion == 0 || RetainWatermarks || now - _lastDropAt < DropInterval) return;
+        _lastDropAt = now;
+        watermarks.DropTagWatermarks(_sweptVersion, HybridClock.Subtract(clock.Now, TombstoneLifetime));
+    }
+
+    private void Visit(scoped in ScannedEntry entry)
+    {
+        if (!reader.IsInvalidated(entry, KeySlot.Of(entry.Key), out ulong version)) return;
+        var options = new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: version);
+        store.Remove(new EntryKey(entry.Key), options, time.Now);
+    }
+
+    private readonly struct SweepVisitor(InvalidationSweeper sweeper, ulong watermark) : IEntryFilter, IScanSink
+    {
+        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
+            info.Version <= watermark && !info.IsTombstone ? 1u : 0;
+
+        public void Visit(scoped in ScannedEntry entry) => sweeper.Visit(entry);
+    }
+}

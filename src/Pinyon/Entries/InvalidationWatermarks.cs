@@ -1,0 +1,274 @@
+using System.Collections.Concurrent;
+using Pinyon.Routing;
+using Pinyon.Text;
+
+namespace Pinyon.Entries;
+
+/// <summary>
+/// The invalidation watermarks of a group. An entry is invalid if its version is at or below the watermark of the
+/// group, of its slot, or of one of its tags.
+/// </summary>
+internal sealed class InvalidationWatermarks
+{
+    // Raising a watermark invalidates entries in constant time, including old entries that arrive later from other
+    // members. Tags are identified by a hash that is the same on all members. A hash collision invalidates extra
+    // entries, which is acceptable for a cache.
+    //
+    // Each removal of a new tag adds a watermark, so their number is bounded in two ways:
+    //
+    //   by age    A watermark is dropped once the sweep has removed all local entries that it invalidates, and the
+    //             tombstone lifetime has passed, after which no older entry can arrive.
+    //   by size   When the table is full, the lowest quarter of the watermarks is merged into one watermark for all
+    //             tagged entries. This invalidates too much rather than too little. Merges are counted, and the
+    //             merged watermark ages out like the others.
+    //
+    // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes.
+
+    /// <summary>The memory used by one tag watermark, in bytes: a dictionary node and its bucket.</summary>
+    public const int BytesPerTag = 64;
+
+    /// <summary>
+    /// The divisor that gives the share of tag watermarks (the lowest quarter) to merge when the table is full.
+    /// </summary>
+    private const int MergeDivisor = 4;
+
+    private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
+    private static readonly ulong AnyTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Any));
+
+    private readonly int _maxTags;
+    private readonly Lock _lock = new();
+    private readonly SlotWatermarks _slots = new();
+    private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
+    private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
+    private ulong _group;
+    private ulong _otherTags;
+    private ulong _highest;
+    private ulong _anyTag;
+    private ulong _expired;
+    private long _mergedCount;
+    private long _raiseCount;
+
+    /// <summary>Creates an empty set of invalidation watermarks.</summary>
+    /// <param name="bytes">
+    /// The memory budget for tag watermarks, in bytes. There is always space for at least one.
+    /// </param>
+    public InvalidationWatermarks(long bytes) => _maxTags = (int)Math.Clamp(bytes / BytesPerTag, 1, int.MaxValue);
+
+    /// <summary>The highest of all watermarks. An entry with a higher version is certainly not invalidated.</summary>
+    public ulong Highest => Volatile.Read(ref _highest);
+
+    /// <summary>
+    /// The number of times that any watermark has been raised. Change tokens use it to detect invalidations.
+    /// </summary>
+    public long RaiseCount => Volatile.Read(ref _raiseCount);
+
+    /// <summary>
+    /// The expiration watermark: entries up to this version stay in the store, but L1 caches treat them as expired. It
+    /// is exchanged between members like a tag watermark, and is never dropped.
+    /// </summary>
+    public ulong Expired => Volatile.Read(ref _expired);
+
+    /// <summary>The number of tag watermarks that are currently stored.</summary>
+    public int TagCount => _tags.Count;
+
+    /// <summary>
+    /// The number of tag watermarks that were merged into <see cref="OtherTags"/> because the table was full.
+    /// </summary>
+    public long MergedCount => Interlocked.Read(ref _mergedCount);
+
+    /// <summary>
+    /// The watermark that applies to all entries of the group, or 0 if the group has never been cleared.
+    /// </summary>
+    public ulong Group => Volatile.Read(ref _group);
+
+    /// <summary>The merged tag watermark, which applies to every tagged entry, or 0 if there is none.</summary>
+    public ulong OtherTags => Volatile.Read(ref _otherTags);
+
+    /// <summary>
+    /// Returns the tag watermarks as pairs of tag hash and version, including the expiration watermark.
+    /// </summary>
+    public KeyValuePair<ulong, ulong>[] ToArray() =>
+        Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(ExpiredTag, Expired)];
+
+    /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
+    public void RaiseGroup(ulong version)
+    {
+        lock (_lock)
+        {
+            _group = Math.Max(_group, version);
+            RaiseHighestLocked(version);
+        }
+    }
+
+    /// <summary>
+    /// Invalidates all entries in <paramref name="slots"/> whose version is at most <paramref name="version"/>.
+    /// </summary>
+    public void RaiseSlots(SlotSet slots, ulong version)
+    {
+        if (slots.IsEmpty) return;
+        lock (_lock)
+        {
+            foreach (int slot in slots) _slots.Raise(slot, version);
+            _slotsRaisedDuringSweep |= slots;
+            RaiseHighestLocked(version);
+        }
+    }
+
+    /// <summary>
+    /// Returns whether <paramref name="slot"/> has a watermark, which means that it may contain invalidated entries
+    /// that the sweep has not removed yet.
+    /// </summary>
+    public bool HasSlotWatermark(int slot) => _slots.Get(slot) != 0;
+
+    /// <summary>
+    /// Invalidates all entries with <paramref name="tag"/> whose version is at most <paramref name="version"/>.
+    /// </summary>
+    public void RaiseTag(ReadOnlySpan<byte> tag, ulong version)
+    {
+        lock (_lock) RaiseTagLocked(MemberHash.Of(tag), version);
+    }
+
+    /// <summary>Merges another member's watermarks into this set, raising each local watermark that is lower.</summary>
+    /// <param name="group">The other member's <see cref="Group"/> watermark.</param>
+    /// <param name="otherTags">The other member's <see cref="OtherTags"/> watermark.</param>
+    /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
+    public void Raise(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _otherTags, Math.Max(_otherTags, otherTags));
+            Volatile.Write(ref _group, Math.Max(_group, group));
+            RaiseHighestLocked(Math.Max(group, otherTags));
+            foreach ((ulong tag, ulong version) in tags)
+            {
+                if (version > GetTagWatermark(tag)) RaiseTagLocked(tag, version);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns whether any of another member's watermarks is higher than the corresponding local watermark.
+    /// </summary>
+    /// <inheritdoc cref="Raise"/>
+    public bool IsBehind(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
+    {
+        lock (_lock)
+        {
+            return group > _group || otherTags > _otherTags || tags.Any(watermark => watermark.Value > GetTagWatermark(watermark.Key));
+        }
+    }
+
+    private ulong GetTagWatermark(ulong tag) =>
+        Math.Max(_group, tag == ExpiredTag ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
+
+    /// <summary>
+    /// Marks the start of a sweep, so that slot watermarks raised from now on are retained when that sweep completes.
+    /// </summary>
+    public void BeginSweep()
+    {
+        lock (_lock) _slotsRaisedDuringSweep = SlotSet.Empty;
+    }
+
+    /// <summary>
+    /// Marks the end of a sweep, and drops the slot watermarks that were not raised during it. Their entries have been
+    /// removed, and entries that are later migrated into those slots must be valid even with older versions.
+    /// </summary>
+    public void EndSweep()
+    {
+        lock (_lock) _slots.Reset(except: _slotsRaisedDuringSweep);
+    }
+
+    /// <summary>Whether any slot has an invalidation watermark.</summary>
+    public bool HasSlotWatermarks => _slots.Any;
+
+    /// <summary>
+    /// Drops the tag watermarks that are no longer needed: those at or below both <paramref name="sweptVersion"/> and
+    /// <paramref name="agedVersion"/>.
+    /// </summary>
+    /// <param name="sweptVersion">
+    /// The version up to which the sweep has removed all invalidated entries from this node.
+    /// </param>
+    /// <param name="agedVersion">The version up to which watermarks are older than the tombstone lifetime.</param>
+    public void DropTagWatermarks(ulong sweptVersion, ulong agedVersion)
+    {
+        ulong limit = Math.Min(sweptVersion, agedVersion);
+        lock (_lock)
+        {
+            if (_otherTags <= limit) Volatile.Write(ref _otherTags, 0);
+            foreach ((ulong tag, ulong watermark) in _tags)
+            {
+                if (watermark <= limit) _tags.TryRemove(tag, out _);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns whether an entry is invalidated by the watermark of the group, its slot or one of its tags.
+    /// </summary>
+    /// <param name="version">The entry's version.</param>
+    /// <param name="slot">The slot of the entry's key.</param>
+    /// <param name="tags">The entry's tags in <see cref="TagList"/> format, or an empty span.</param>
+    public bool IsInvalidated(ulong version, int slot, ReadOnlySpan<byte> tags) =>
+        version <= Highest && (version <= _slots.Get(slot) || IsCleared(version, tags));
+
+    /// <summary>
+    /// Returns whether a clear or a tag removal has invalidated an entry. Slot watermarks, which apply only to this
+    /// node, are ignored.
+    /// </summary>
+    public bool IsCleared(ulong version, ReadOnlySpan<byte> tags) =>
+        version <= Volatile.Read(ref _group) || (!tags.IsEmpty && IsInvalidatedByTag(version, tags));
+
+    /// <summary>
+    /// Returns whether a load that started at <paramref name="version"/> has since been superseded by a clear, a tag
+    /// removal or the expiration watermark.
+    /// </summary>
+    public bool IsSuperseded(ulong version, ReadOnlySpan<byte> tags) => version <= Expired || IsCleared(version, tags);
+
+    private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
+    {
+        if (version <= Volatile.Read(ref _otherTags)) return true;
+
+        ReadOnlySpan<byte> rest = tags[1..];
+        for (int i = 0; i < tags[0]; i++)
+        {
+            ulong tag = MemberHash.Of(TagList.ReadNext(ref rest));
+            if (tag == AnyTag) return version <= Volatile.Read(ref _anyTag);
+            if (_tags.TryGetValue(tag, out ulong watermark) && version <= watermark) return true;
+        }
+
+        return false;
+    }
+
+    private void RaiseTagLocked(ulong tag, ulong version)
+    {
+        if (tag == ExpiredTag)
+        {
+            Volatile.Write(ref _expired, Math.Max(_expired, version));
+        }
+        else
+        {
+            if (_tags.Count >= _maxTags && !_tags.ContainsKey(tag)) MergeLocked();
+            _tags[tag] = Math.Max(_tags.GetValueOrDefault(tag), version);
+            Volatile.Write(ref _anyTag, Math.Max(_anyTag, version));
+        }
+
+        RaiseHighestLocked(version);
+    }
+
+    // Merges the lowest quarter of the tag watermarks into one. The merged watermark is raised before the individual
+    // ones are removed, so that a concurrent reader never sees an invalidated entry as valid.
+    private void MergeLocked()
+    {
+        KeyValuePair<ulong, ulong>[] lowest =
+            [.. _tags.OrderBy(pair => pair.Value).Take(Math.Max(1, _maxTags / MergeDivisor))];
+        Volatile.Write(ref _otherTags, Math.Max(_otherTags, lowest[^1].Value));
+        foreach (KeyValuePair<ulong, ulong> watermark in lowest) _tags.TryRemove(watermark.Key, out _);
+        Interlocked.Add(ref _mergedCount, lowest.Length);
+    }
+
+    private void RaiseHighestLocked(ulong version)
+    {
+        Volatile.Write(ref _highest, Math.Max(_highest, version));
+        Interlocked.Increment(ref _raiseCount);
+    }
+}

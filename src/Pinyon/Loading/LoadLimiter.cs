@@ -1,0 +1,57 @@
+namespace Pinyon.Loading;
+
+/// <summary>Limits the number of concurrent loader invocations. Further invocations wait in a FIFO queue.</summary>
+internal sealed class LoadLimiter(int limit)
+{
+    private readonly Lock _lock = new();
+    private readonly LinkedList<Action> _queue = [];
+    private int _activeCount;
+
+    /// <summary>
+    /// Requests a permit, and invokes the callback in <paramref name="waiter"/> once the permit is granted. That happens
+    /// synchronously if a permit is free.
+    /// </summary>
+    public void Acquire(LinkedListNode<Action> waiter)
+    {
+        lock (_lock)
+        {
+            if (_activeCount == limit)
+            {
+                _queue.AddLast(waiter);
+                return;
+            }
+
+            _activeCount++;
+        }
+
+        waiter.Value();
+    }
+
+    /// <summary>Removes a waiter from the queue.</summary>
+    /// <returns>False if the waiter has already been granted a permit.</returns>
+    public bool TryCancelWait(LinkedListNode<Action> waiter)
+    {
+        lock (_lock)
+        {
+            if (waiter.List is null) return false;
+            _queue.Remove(waiter);
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Releases a permit and passes it to the next waiter, if any. Call it exactly once per granted permit.
+    /// </summary>
+    public void Release()
+    {
+        LinkedListNode<Action>? next;
+        lock (_lock)
+        {
+            next = _queue.First;
+            if (next is null) _activeCount--;
+            else _queue.RemoveFirst();
+        }
+
+        next?.Value();
+    }
+}

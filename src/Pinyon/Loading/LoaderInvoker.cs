@@ -1,0 +1,106 @@
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
+/// failed <see cref="LoadResult"/> values.
+/// </summary>
+internal sealed class LoaderInvoker(GroupOptions options)
+{
+    private readonly LoadContext _loadContext = new(options.Name, isRefresh: false);
+    private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
+
+    /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
+    public TaskScheduler Scheduler { get; } = options.LoadScheduler ?? new LoaderTaskScheduler(options.MaxConcurrentLoads);
+
+    /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
+    public bool SupportsBatches => options.BatchLoader is not null;
+
+    public TimeSpan Timeout => options.LoadTimeout;
+
+    /// <summary>Starts the loader for the given flights on a loader thread. Never throws.</summary>
+    /// <returns>
+    /// An outer task that completes when the loader has released its thread. The inner task provides one result per
+    /// flight, in the same order.
+    /// </returns>
+    public Task<Task<LoadResult[]>> StartAsync(
+        IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
+    {
+        LoadContext context = isRefresh ? _refreshContext : _loadContext;
+        try
+        {
+            return Task.Factory.StartNew(
+                () => InvokeAsync(flights, context, cancellationToken),
+                CancellationToken.None,
+                TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
+                Scheduler);
+        }
+        catch (TaskSchedulerException exception)
+        {
+            return Task.FromResult(Task.FromResult(FailAll(flights, ExceptionText.GetMessage(exception))));
+        }
+    }
+
+    /// <summary>
+    /// Cancels a loader invocation on a loader thread without waiting, because the user's cancellation callbacks can
+    /// throw or block.
+    /// </summary>
+    public void Cancel(CancellationTokenSource cancellation) => _ = Task.Factory.StartNew(
+        () =>
+        {
+            try
+            {
+                cancellation.Cancel();
+            }
+            catch (Exception)
+            {
+                // Ignore exceptions from the loader's cancellation callbacks, because no caller is waiting for this
+                // load any more.
+            }
+        },
+        CancellationToken.None,
+        TaskCreationOptions.DenyChildAttach,
+        Scheduler);
+
+    private async Task<LoadResult[]> InvokeAsync(
+        IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The load may have been cancelled while it was waiting for a thread.
+            cancellationToken.ThrowIfCancellationRequested();
+            if (options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches))
+            {
+                return [Validate(await loader(flights[0].Key, context, cancellationToken))];
+            }
+
+            // Call the batch loader, and enumerate its result list only once. The list is user code, so its Count can
+            // differ from the number of items that it yields.
+            CacheKey[] keys = [.. flights.Select(flight => flight.Key)];
+            IReadOnlyList<LoadResult>? returned = await options.BatchLoader!(keys, context, cancellationToken);
+            LoadResult[] results = [.. (returned ?? []).Take(keys.Length + 1).Select(Validate)];
+            return results.Length == keys.Length && returned!.Count == keys.Length
+                ? results
+                : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {keys.Length} keys.");
+        }
+        catch (Exception exception)
+        {
+            return FailAll(flights, ExceptionText.GetMessage(exception));
+        }
+    }
+
+    // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the
+    // user cannot modify it after validation.
+    private static LoadResult Validate(LoadResult? result)
+    {
+        if (result is null) return LoadResult.Failed("The loader returned null.");
+        if (result.Tags is { } tags) result = result with { Tags = [.. tags] };
+        return LoadResultValidator.Validate(result) is { } error ? LoadResult.Failed(error) : result;
+    }
+
+    /// <summary>Returns one failed result with <paramref name="message"/> for each flight.</summary>
+    public static LoadResult[] FailAll(IReadOnlyList<Flight> flights, string message)
+    {
+        var failed = LoadResult.Failed(message);
+        return [.. flights.Select(_ => failed)];
+    }
+}

@@ -1,0 +1,241 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// A task scheduler that runs a group's loader on dedicated threads, so that a blocking loader delays only other loads.
+/// </summary>
+/// <remarks>
+/// Loaders may block, for example in a synchronous database driver or on a slow disk. A few dozen blocked loaders on
+/// the thread pool would delay requests, peer connections and timers for many seconds.
+/// </remarks>
+/// <param name="maxConcurrentLoads">The maximum number of concurrent loader invocations.</param>
+internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskScheduler
+{
+    // The scheduler receives two kinds of tasks:
+    //
+    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadLimiter permit until its start
+    //                                 has returned, so their number is bounded by the concurrency limit.
+    //   continuations, cancellations  may block too, but a blocked thread may be waiting for exactly this task, as in
+    //                                 LoadAsync().Result. If all threads are busy, they run on the thread pool.
+    //
+    // Only one thread is woken at a time. It takes a task, and wakes the next thread if more tasks are queued. Blocking
+    // loaders therefore each get a thread within microseconds.
+    //
+    // Waking a thread costs several times as much as a loader that returns immediately. While tasks are quick, the
+    // thread that took the last task therefore takes the next one too, and spins briefly before it sleeps. If that
+    // thread has not returned after a millisecond, the next enqueue or a timer wakes another thread.
+
+    /// <summary>
+    /// The duration below which a task counts as quick: 50 µs in timestamp ticks, about the cost of sleeping and waking
+    /// a thread.
+    /// </summary>
+    private static readonly long QuickTaskTicks = TimeProvider.System.TimestampFrequency / 20_000;
+
+    /// <summary>
+    /// If a thread is woken within this time (200 µs in timestamp ticks), it spins for work before it sleeps the next
+    /// time.
+    /// </summary>
+    private static readonly long ShortWaitTicks = TimeProvider.System.TimestampFrequency / 5_000;
+
+    /// <summary>
+    /// The time (1 ms in timestamp ticks) that a task expected to be quick may run before another thread is woken for
+    /// the queued tasks.
+    /// </summary>
+    private static readonly long MaxQuickTaskTicks = TimeProvider.System.TimestampFrequency / 1_000;
+
+    /// <summary>
+    /// The number of consecutive quick tasks after which the following tasks are expected to be quick too.
+    /// </summary>
+    private const int QuickStreakLength = 16;
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(5);
+
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly object _lock = new();
+    private readonly Queue<Task> _tasks = [];
+    // Allow two threads per load: one for the loader, and one for its cancellation or continuation.
+    private readonly int _maxThreads = 2 * maxConcurrentLoads;
+    private ITimer? _checkTimer;
+    private Thread? _lastWorker; // The thread that dequeued the most recent task and is expected to return for the next one.
+    private long _lastDequeuedAt;
+    private int _threadCount;
+    private int _idleCount;
+    private int _quickStreak;
+    private bool _isWakePending;
+    private bool _isCheckScheduled;
+
+    public override int MaximumConcurrencyLevel => _maxThreads;
+
+    protected override void QueueTask(Task task)
+    {
+        bool needsNewThread;
+        lock (_lock)
+        {
+            bool isLoaderStart = task.CreationOptions.HasFlag(TaskCreationOptions.LongRunning);
+            int free = _maxThreads - (_threadCount - _idleCount);
+            if (isLoaderStart || _tasks.Count < free) _tasks.Enqueue(task);
+            else RunOnPool(task);
+            needsNewThread = WakeThreadLocked();
+        }
+
+        if (needsNewThread) StartThread();
+    }
+
+    // Never run a task inline, because loader code could block the thread that waits for the task or triggers it.
+    protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
+
+    protected override IEnumerable<Task> GetScheduledTasks()
+    {
+        lock (_lock) return [.. _tasks];
+    }
+
+    /// <summary>Wakes an idle thread if the queued tasks need one. The caller must hold the lock.</summary>
+    /// <returns>True if no thread is idle and the caller must start a new thread.</returns>
+    private bool WakeThreadLocked()
+    {
+        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount == _maxThreads)) return false;
+        if (_lastWorker is not null && _quickStreak == QuickStreakLength && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)
+        {
+            ScheduleCheckLocked();
+            return false;
+        }
+
+        _isWakePending = true;
+        if (_idleCount > 0)
+        {
+            Monitor.Pulse(_lock);
+            return false;
+        }
+
+        _threadCount++;
+        return true;
+    }
+
+    private void ScheduleCheckLocked()
+    {
+        if (_isCheckScheduled) return;
+        _isCheckScheduled = true;
+        TimeSpan never = Timeout.InfiniteTimeSpan;
+        _checkTimer ??= TimeProvider.System.CreateTimer(
+            static scheduler => ((LoaderTaskScheduler)scheduler!).Check(), this, never, never);
+        _checkTimer.Change(CheckInterval, never);
+    }
+
+    private void Check()
+    {
+        bool needsNewThread;
+        lock (_lock)
+        {
+            _isCheckScheduled = false;
+            needsNewThread = WakeThreadLocked();
+        }
+
+        if (needsNewThread) StartThread();
+    }
+
+    private void StartThread()
+    {
+        try
+        {
+            new Thread(RunWorker) { IsBackground = true, Name = "Pinyon loads" }.UnsafeStart();
+        }
+        catch (Exception exception) when (exception is OutOfMemoryException or ThreadStartException)
+        {
+            FallBackToThreadPool();
+        }
+    }
+
+    // Handles a failure to start a thread by moving the queued tasks to the thread pool.
+    private void FallBackToThreadPool()
+    {
+        lock (_lock)
+        {
+            _threadCount--;
+            _isWakePending = false;
+            // Move every queued task, because there may be no other dedicated thread to run them.
+            while (_tasks.TryDequeue(out Task? task)) RunOnPool(task);
+        }
+    }
+
+    private void RunOnPool(Task task) =>
+        ThreadPool.UnsafeQueueUserWorkItem(_ => TryExecuteTask(task), state: null);
+
+    private void RunWorker()
+    {
+        bool shouldSpin = false;
+        while (true)
+        {
+            if (TryDequeue(out Task? task))
+            {
+                Run(task);
+                continue;
+            }
+
+            if (shouldSpin && SpinForTask()) continue;
+            long since = TimeProvider.System.GetTimestamp();
+            if (!Wait()) return;
+            shouldSpin = TimeProvider.System.GetTimestamp() - since < ShortWaitTicks;
+        }
+    }
+
+    private void Run(Task task)
+    {
+        long startedAt = TimeProvider.System.GetTimestamp();
+        TryExecuteTask(task);
+        bool isQuick = TimeProvider.System.GetTimestamp() - startedAt < QuickTaskTicks;
+        // This update is not synchronized. Lost updates are harmless, because the count is only a heuristic.
+        _quickStreak = isQuick ? Math.Min(_quickStreak + 1, QuickStreakLength) : 0;
+    }
+
+    private bool TryDequeue([NotNullWhen(true)] out Task? task)
+    {
+        bool needsNewThread;
+        lock (_lock)
+        {
+            _isWakePending = false;
+            if (!_tasks.TryDequeue(out task)) return false;
+            _lastWorker = Thread.CurrentThread;
+            _lastDequeuedAt = TimeProvider.System.GetTimestamp();
+            needsNewThread = WakeThreadLocked();
+        }
+
+        if (needsNewThread) StartThread();
+        return true;
+    }
+
+    /// <summary>
+    /// Spins briefly until a task is queued, and returns whether one was. Only the thread that took the last task
+    /// spins, and only while tasks are quick.
+    /// </summary>
+    private bool SpinForTask()
+    {
+        long since = TimeProvider.System.GetTimestamp();
+        while (_lastWorker == Thread.CurrentThread && _quickStreak == QuickStreakLength)
+        {
+            if (_tasks.Count > 0) return true;
+            if (TimeProvider.System.GetTimestamp() - since > QuickTaskTicks) return false;
+            Thread.Yield();
+        }
+
+        return false;
+    }
+
+    /// <summary>Blocks the current thread until it is woken or the idle timeout expires.</summary>
+    /// <returns>False if the thread was idle for too long and must exit.</returns>
+    private bool Wait()
+    {
+        lock (_lock)
+        {
+            if (_tasks.Count > 0) return true;
+            if (_lastWorker == Thread.CurrentThread) _lastWorker = null;
+            _idleCount++;
+            bool wasWoken = Monitor.Wait(_lock, IdleTimeout);
+            _idleCount--;
+            if (wasWoken || _tasks.Count > 0) return true;
+            _threadCount--;
+            return false;
+        }
+    }
+}

@@ -1,0 +1,137 @@
+namespace Pinyon.Membership;
+
+/// <summary>
+/// Maintains the member list for a provider that is based on service discovery, such as etcd or DNS. A member that
+/// disappears from service discovery is removed only after it fails a direct probe.
+/// </summary>
+/// <remarks>
+/// Disappearing from service discovery is weak evidence of a failure: a stalled etcd leader has been seen to expire
+/// five of six healthy members at once, and a DNS server can return a partial list. So a member that disappears without
+/// announcing its leave becomes suspect, and is probed. It retains its slots for as long as it replies.
+/// </remarks>
+/// <param name="self">This node, which is a member even if service discovery does not list it.</param>
+/// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>
+/// <param name="probeInterval">The time between two probes of such a member.</param>
+/// <param name="time">The time provider for the delays between probes.</param>
+internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, TimeSpan probeInterval, TimeProvider time)
+    : IMembershipProvider, IDisposable
+{
+    private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal) { [self.Name] = self };
+    private readonly MutableMembership _published = new([self]);
+    private readonly CancellationTokenSource _disposed = new();
+    private readonly Lock _lock = new();
+
+    /// <inheritdoc/>
+    public MembershipSnapshot Current => _published.Current;
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
+        _published.WatchAsync(cancellationToken);
+
+    /// <summary>
+    /// Applies a complete member list from service discovery. Known members that are missing from
+    /// <paramref name="listed"/> become suspect and are probed.
+    /// </summary>
+    public void Replace(IEnumerable<Member> listed)
+    {
+        Dictionary<string, Member?> changes = [];
+        foreach (Member member in Current.Members) changes[member.Name] = null;
+        foreach (Member member in listed) changes[member.Name] = member;
+        ApplyChanges(changes);
+    }
+
+    /// <summary>Applies a set of member changes and publishes them as a single snapshot.</summary>
+    /// <param name="changes">
+    /// The changed members by name. A null value means that the member has disappeared from service discovery.
+    /// </param>
+    public void ApplyChanges(IReadOnlyDictionary<string, Member?> changes)
+    {
+        List<Member> dropped = [];
+        lock (_lock)
+        {
+            foreach ((string name, Member? member) in changes.Where(change => change.Key != self.Name))
+            {
+                if (member is not null)
+                {
+                    _members[name] = member;
+                }
+                else if (_members.GetValueOrDefault(name) is { State: MemberState.Alive } known)
+                {
+                    _members[name] = known with { State = MemberState.Suspect };
+                    dropped.Add(_members[name]);
+                }
+                else if (_members.GetValueOrDefault(name) is { IsLive: false })
+                {
+                    _members.Remove(name);
+                }
+            }
+
+            Publish();
+        }
+
+        foreach (Member member in dropped) _ = MonitorSuspectAsync(member);
+    }
+
+    /// <summary>
+    /// Removes this node from the member list, so that it is assigned no slots. Does nothing if this node is the only
+    /// member.
+    /// </summary>
+    public void Leave()
+    {
+        lock (_lock)
+        {
+            if (_members.Count > 1 && _members.Remove(self.Name)) Publish();
+        }
+    }
+
+    /// <summary>Stops probing suspect members.</summary>
+    public void Dispose() => _disposed.Cancel();
+
+    /// <summary>
+    /// Probes a suspect member periodically until service discovery lists it again. Removes the member if a probe gets
+    /// no reply.
+    /// </summary>
+    private async Task MonitorSuspectAsync(Member suspect)
+    {
+        while (await IsAliveAsync(suspect))
+        {
+            await Task.Delay(probeInterval, time, _disposed.Token).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            if (_disposed.IsCancellationRequested || !IsCurrent(suspect)) return;
+        }
+
+        lock (_lock)
+        {
+            if (!IsCurrent(suspect)) return;
+            _members.Remove(suspect.Name);
+            Publish();
+        }
+    }
+
+    private async Task<bool> IsAliveAsync(Member suspect)
+    {
+        try
+        {
+            return await probe.ProbeAsync(suspect.Address, _disposed.Token) is { } found
+                && found.Name == suspect.Name
+                && (suspect.RunId == 0 || found.RunId == suspect.RunId);
+        }
+        catch (Exception)
+        {
+            return true; // The probe was cancelled or failed locally, which is no evidence that the member is dead.
+        }
+    }
+
+    private bool IsCurrent(Member member)
+    {
+        lock (_lock) return ReferenceEquals(_members.GetValueOrDefault(member.Name), member);
+    }
+
+    private void Publish()
+    {
+        // A snapshot cannot be empty. This happens when this node and all other members have left.
+        if (_members.Count == 0) return;
+        var snapshot = new MembershipSnapshot(_members.Values);
+        if (!snapshot.Members.SequenceEqual(Current.Members)) _published.Set(snapshot);
+    }
+}

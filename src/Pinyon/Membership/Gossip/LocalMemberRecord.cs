@@ -1,0 +1,124 @@
+using Pinyon.Membership.Gossip.Messages;
+
+namespace Pinyon.Membership.Gossip;
+
+/// <summary>
+/// Maintains this node's own entry in the gossip protocol: announces the node, refutes rumors that it has failed, and
+/// detects name conflicts.
+/// </summary>
+/// <param name="self">The initial state of this node.</param>
+/// <param name="table">The member table, to which this node's entry is added once the node is announced.</param>
+/// <param name="rumors">The queue through which changes to this node's entry are spread.</param>
+/// <param name="outbox">Receives the pings to another node that appears to have the same name.</param>
+internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueue rumors, GossipOutbox outbox)
+{
+    // A rumor that carries this node's name can be about three different processes:
+    //
+    // 1. This process. If the rumor says that it is not alive, this node refutes it with a higher incarnation.
+    // 2. An earlier process of this node: one that is dead, has left, or had this same address. This node supersedes
+    //    the rumor with a higher incarnation.
+    // 3. Another node with the same name. This node pings it. If there is no reply, it is treated as an earlier
+    //    process. If it replies, the younger of the two nodes stops. A node that has not announced itself yet always
+    //    counts as the younger one.
+
+    private const int MaxConflictPings = 3;
+
+    private Rumor? _possibleConflict;
+    private long _nextPingAt;
+    private int _pingCount;
+
+    public Rumor Rumor { get; private set; } = self;
+
+    /// <summary>
+    /// Whether this node's entry has been added to the member table and is being spread to other members.
+    /// </summary>
+    public bool IsAnnounced { get; private set; }
+
+    /// <summary>
+    /// Another running node that has the same name as this node, or null if there is none. If set, this node must stop.
+    /// </summary>
+    public Member? ConflictingMember { get; private set; }
+
+    /// <summary>The number of times that this node refuted a rumor that it was suspect or dead.</summary>
+    public long Refutations { get; private set; }
+
+    /// <summary>
+    /// Starts announcing this node to other members, unless it has left or a possible name conflict is still being
+    /// checked.
+    /// </summary>
+    public void Announce(long now)
+    {
+        if (IsAnnounced || _possibleConflict is not null || Rumor.State is MemberState.Left) return;
+        IsAnnounced = true;
+        Update(Rumor, now);
+    }
+
+    /// <summary>Marks this node as left, and spreads that if the node has been announced.</summary>
+    public void Leave(long now) => Update(Rumor.WithState(MemberState.Left), now);
+
+    /// <summary>
+    /// Processes a rumor that carries this node's name, by refuting it or by starting a check for a name conflict.
+    /// </summary>
+    /// <returns>True if the rumor claimed that this very process is not alive, and was refuted.</returns>
+    public bool ReceiveRumor(Rumor rumor, long now)
+    {
+        if (Rumor.State is MemberState.Left) return false;
+        bool isThisProcess = rumor.Member.RunId == Rumor.Member.RunId;
+        if (!isThisProcess && rumor.Member.IsLive && rumor.Member.Address != Rumor.Member.Address)
+        {
+            // Check for a name conflict unless this node is announced and its entry supersedes the rumor. In that case
+            // the other node receives this node's entry, and stops by itself.
+            if (!IsAnnounced || rumor.Supersedes(Rumor)) _possibleConflict ??= rumor;
+            return false;
+        }
+
+        if (!rumor.Supersedes(Rumor)) return false;
+        if (isThisProcess) Refutations++;
+        Supersede(rumor, now);
+        return isThisProcess;
+    }
+
+    /// <summary>
+    /// Pings the other node that appears to have this node's name, if any. After three unanswered pings, this node
+    /// claims the name.
+    /// </summary>
+    public void Tick(long now)
+    {
+        if (_possibleConflict is not { } other || now < _nextPingAt) return;
+        if (_pingCount < MaxConflictPings)
+        {
+            _pingCount++;
+            _nextPingAt = now + GossipParameters.ProbeTimeout;
+            outbox.Send(GossipPeer.FromMember(other.Member), GossipMessageType.Ping);
+            return;
+        }
+
+        _possibleConflict = null;
+        _pingCount = 0;
+        Supersede(other, now);
+        Announce(now);
+    }
+
+    /// <summary>
+    /// Processes a ping acknowledgement. If it comes from the other node with this node's name, the name conflict is
+    /// confirmed.
+    /// </summary>
+    public void OnAck(GossipPeer from)
+    {
+        if (_possibleConflict is { } other && from.Name == Rumor.Name && from.RunId == other.Member.RunId)
+        {
+            ConflictingMember = other.Member;
+        }
+    }
+
+    private void Supersede(Rumor rumor, long now) =>
+        Update(new Rumor(Rumor.Member, Math.Max(rumor.Incarnation, Rumor.Incarnation) + 1), now);
+
+    private void Update(Rumor rumor, long now)
+    {
+        Rumor = rumor;
+        if (!IsAnnounced) return;
+        table.Apply(rumor, now);
+        rumors.Add(rumor);
+    }
+}

@@ -1,0 +1,13 @@
+namespace Pinyon;
+
+/// <summary>
+/// The exception that is thrown when another running node has this node's name. This node must stop, because both nodes
+/// would own the same keys.
+/// </summary>
+/// <param name="conflictingMember">The other node that has the same name.</param>
+public sealed class NameConflictException(Member conflictingMember) : Exception(
+    $"Another node named '{conflictingMember.Name}' is running at {conflictingMember.Address}. Give each node a unique name.")
+{
+    /// <summary>The other node that has the same name.</summary>
+    public Member ConflictingMember => conflictingMember;
+}

@@ -1,0 +1,43 @@
+using System.Runtime.InteropServices;
+
+namespace Pinyon;
+
+/// <summary>
+/// The statistics of the peer port, on which a node accepts connections from other members: current usage, and
+/// rejections since the node started.
+/// </summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct PeerPortStatistics
+{
+    /// <summary>The number of accepted connections that have not completed their handshake.</summary>
+    public long PendingConnections { get; init; }
+
+    /// <summary>The number of open peer connections, which carry small requests.</summary>
+    public long PeerConnections { get; init; }
+
+    /// <summary>The number of open bulk (HTTP/2) connections, which carry large messages.</summary>
+    public long BulkConnections { get; init; }
+
+    /// <summary>
+    /// The number of connections that the node closed because of a handshake timeout, a protocol violation or a
+    /// connection limit.
+    /// </summary>
+    public long Closed { get; init; }
+
+    /// <summary>
+    /// The number of requests that were rejected because too many requests of the same kind were already waiting.
+    /// </summary>
+    public long Refused { get; init; }
+
+    /// <summary>
+    /// The number of replies that were too large for a peer connection and are waiting to be fetched over a bulk
+    /// connection.
+    /// </summary>
+    public long DeferredReplies { get; init; }
+
+    /// <summary>
+    /// The bytes buffered for partly received frames and unread replies on all peer connections. Connections that
+    /// buffer less than 64 KB are not counted.
+    /// </summary>
+    public long BufferedBytes { get; init; }
+}
