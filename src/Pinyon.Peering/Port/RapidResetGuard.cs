@@ -5,6 +5,8 @@ namespace Pinyon.Peering.Port;
 /// <summary>
 /// Defends against the HTTP/2 rapid reset attack, by closing a connection that starts calls only to cancel them. Each
 /// such call costs the client 200 bytes, but costs this node 5 KB and a thread-pool work item.
+/// Kestrel's own defense starts only at thousands of streams on one connection. See
+/// docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Members also cancel calls, when their callers cancel or time out, and many at once after this node has been paused.

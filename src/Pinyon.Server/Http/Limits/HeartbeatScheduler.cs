@@ -7,6 +7,7 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>
 /// Replaces Kestrel's connection heartbeat with one that spreads the timeout checks of all connections evenly over each
 /// second.
+/// Kestrel has no setting for this. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Kestrel checks all connections in one pass, once a second. When a thousand slow clients time out together, that pass

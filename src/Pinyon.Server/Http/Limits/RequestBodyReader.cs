@@ -8,6 +8,8 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>
 /// Reads HTTP request bodies into memory, enforcing a size limit per body and a memory budget for all in-flight bodies
 /// together.
+/// The upload timeout replaces Kestrel's minimum request body rate, which uses a different formula. See
+/// docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB

@@ -5,6 +5,7 @@ namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
 /// Wraps the output of a client connection, and aborts the connection if the client stops reading for too long.
+/// Kestrel's minimum response rate cannot mark such a connection as idle. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle and can be
