@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.Cluster.Leases;
 using Pinyon.Cluster.Slots;
 using Pinyon.Peers;
 using Pinyon.Routing;
@@ -304,6 +305,18 @@ internal sealed class ClusterView
     {
         int index = _owners.IndexOf(name);
         return index >= 0 ? _links[index] : LiteMemberLinks.FirstOrDefault(link => link.Member.Name == name);
+    }
+
+    /// <summary>Returns the read lease under which the sender of a request may add the results to its near cache.</summary>
+    /// <returns>
+    /// The lease, or null if the sender is unknown or has a different ring checksum, or if the request was redirected
+    /// or addresses this node as a fallback node.
+    /// </returns>
+    public GrantedLease? FindReadLease(PeerHeader header)
+    {
+        bool isRerouted = header.IsFinal || header.FallbackRank > 0;
+        if (header.LeaseHolder.Length == 0 || isRerouted || header.RingChecksum != RingChecksum) return null;
+        return FindLink(header.LeaseHolder)?.GrantedLease;
     }
 
     /// <summary>

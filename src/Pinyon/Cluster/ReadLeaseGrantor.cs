@@ -58,23 +58,12 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
         foreach (GrantedLease lease in Volatile.Read(ref _leases)) lease.Renumber(clock.Next());
     }
 
-    /// <summary>
-    /// Returns the read lease under which the sender of <paramref name="request"/> may add the results to its near
-    /// cache, and starts or renews the lease if the request asks for that.
-    /// </summary>
-    /// <returns>
-    /// The lease, or null if the sender is unknown or has a different ring checksum, or if the request was redirected
-    /// or addresses this node as a fallback node.
-    /// </returns>
-    public GrantedLease? BeginRequest(ClusterView view, PeerRequest request)
+    /// <summary>Starts or renews <paramref name="lease"/> if <paramref name="request"/> asks for a read lease.</summary>
+    /// <param name="lease">The sender's read lease, or null if the sender may not cache the results.</param>
+    /// <param name="request">A request from another member.</param>
+    public void BeginRequest(GrantedLease? lease, PeerRequest request)
     {
-        PeerHeader header = request.Header;
-        bool isRerouted = header.IsFinal || header.FallbackRank > 0;
-        if (header.LeaseHolder.Length == 0 || isRerouted || header.RingChecksum != view.RingChecksum) return null;
-        if (view.FindLink(header.LeaseHolder) is not { } link) return null;
-
-        if (header.RequestsLease) link.GrantedLease.GrantOrRenew(time.Now, clock.Next());
-        return link.GrantedLease;
+        if (request.Header.RequestsLease) lease?.GrantOrRenew(time.Now, clock.Next());
     }
 
     /// <summary>

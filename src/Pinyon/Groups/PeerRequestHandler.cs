@@ -58,7 +58,8 @@ internal sealed class PeerRequestHandler(
         node.Clock.Observe(request.Header.Clock);
         if (request.Header.RingChecksum != view.RingChecksum && request.Header.RingChecksum != 0) node.Counters.RingMismatches.Add(1);
 
-        GrantedLease? readLease = views.ReadLeases.BeginRequest(view, request);
+        GrantedLease? readLease = view.FindReadLease(request.Header);
+        views.ReadLeases.BeginRequest(readLease, request);
         (PeerResult[] results, BudgetReservation share) = request.Operation switch
         {
             PeerOperation.RenewReadLease => ([], BudgetReservation.None),

@@ -135,11 +135,12 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
 
-        GrantedLease? lease = granted.BeginRequest(_cluster['a'].View, request);
+        GrantedLease? lease = _cluster['a'].View.FindReadLease(request.Header);
+        granted.BeginRequest(lease, request);
         _cluster.Advance(600);
         ReadLeaseGrant answered = granted.EndRequest(lease, request);
         _cluster.Advance(600);
-        granted.BeginRequest(_cluster['a'].View, request);
+        granted.BeginRequest(lease, request);
 
         granted.EndRequest(lease, request).ShouldBe(answered, "it lasts, and goes on");
     }

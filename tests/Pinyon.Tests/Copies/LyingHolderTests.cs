@@ -41,7 +41,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
     {
         string[] names = [.. Enumerable.Range(0, 1000).Select(i => $"liar-{i}"), "A", "b ", " ", "b\0", "B", "a", "b"];
 
-        names.Where(name => _cluster['a'].Views.ReadLeases.BeginRequest(_cluster['a'].View, Request(name)) is not null)
+        names.Where(name => _cluster['a'].View.FindReadLease(Request(name).Header) is not null)
             .ShouldBe(["b"]);
     }
 

@@ -113,7 +113,8 @@ internal sealed class LoadLeaseTable(
         }
 
         changed.TrySetResult((LoadLeaseFlags)item.Flags);
-        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, EntryMutator.CreatePrefix(item).Tags);
+        byte[] tags = item.Tags.IsDefaultOrEmpty ? [] : TagList.Encode(item.Tags);
+        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, tags);
         return isCurrent ? PeerStatus.Found : PeerStatus.NotFound;
     }
 
