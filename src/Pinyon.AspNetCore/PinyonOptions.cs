@@ -1,10 +1,9 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using Pinyon.AspNetCore.Directories;
-using Pinyon.Membership;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership.Gossip;
+using Pinyon.Messages;
 using Pinyon.Peering;
-using Pinyon.Peers;
 using Pinyon.Text;
 
 namespace Pinyon;

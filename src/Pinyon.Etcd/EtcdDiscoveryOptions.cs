@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.AspNetCore.Directories;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership;
 
 namespace Pinyon.Etcd;

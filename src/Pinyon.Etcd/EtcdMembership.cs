@@ -4,8 +4,8 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Diagnostics;
 using Pinyon.Membership;
-using Pinyon.Observation;
 
 namespace Pinyon.Etcd;
 

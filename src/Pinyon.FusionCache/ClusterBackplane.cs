@@ -1,5 +1,5 @@
 using Pinyon.Blocking;
-using Pinyon.Groups;
+using Pinyon.Requests;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
 

@@ -1,7 +1,7 @@
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peers;
+using Pinyon.Peering.Connections;
 
 namespace Pinyon.Peering;
 

@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering;
 

@@ -5,14 +5,14 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip;
-using Pinyon.Observation;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Identity;
-using Pinyon.Peering.Lanes.Serving;
 using Pinyon.Peering.Port;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering;
 

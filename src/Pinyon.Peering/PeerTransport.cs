@@ -5,12 +5,12 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Gossip;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peering.Lanes.Sockets;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering;
 

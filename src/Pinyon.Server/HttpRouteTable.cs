@@ -1,10 +1,11 @@
 using Pinyon.Server.Access;
+using Pinyon.Server.Compatibility;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Http;
-using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server;
 

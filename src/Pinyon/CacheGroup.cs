@@ -1,7 +1,5 @@
-using Pinyon.Groups;
-using Pinyon.Groups.Calls;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
+using Pinyon.Requests;
 
 namespace Pinyon;
 

@@ -2,17 +2,21 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
-using Pinyon.Groups;
-using Pinyon.Handoff;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
-using Pinyon.Observation;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Migration;
+using Pinyon.Migration.Transfer;
+using Pinyon.NearCaching;
+using Pinyon.Operations;
+using Pinyon.Operations.Inbound;
+using Pinyon.Replication;
+using Pinyon.Requests;
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon;
 

@@ -1,6 +1,6 @@
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;

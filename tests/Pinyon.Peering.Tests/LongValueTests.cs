@@ -1,5 +1,5 @@
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Tests;
 

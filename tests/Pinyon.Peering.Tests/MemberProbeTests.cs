@@ -1,10 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Tests;
 

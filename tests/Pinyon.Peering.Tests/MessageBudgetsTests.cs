@@ -1,12 +1,11 @@
 using System.Buffers.Binary;
 using Grpc.Core;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Lanes.Serving;
+using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
-using Pinyon.Peers.Details;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;

@@ -1,11 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Peering.Frames;
-using Pinyon.Peering.Lanes;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Tests.Connections;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peering.Tests.Lanes;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Tests;
 

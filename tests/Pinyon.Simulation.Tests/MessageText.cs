@@ -1,6 +1,6 @@
 using System.Text;
 using Pinyon.Cluster;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Routing;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,4 +1,4 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Routing;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,5 +1,5 @@
-using Pinyon.Groups;
 using Pinyon.Membership.Gossip;
+using Pinyon.Operations;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;

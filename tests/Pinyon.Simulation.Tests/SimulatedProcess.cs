@@ -1,6 +1,5 @@
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 

@@ -1,5 +1,5 @@
-using Pinyon.Tests.Groups;
 using Pinyon.Tests.Loading;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 

@@ -1,6 +1,6 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 

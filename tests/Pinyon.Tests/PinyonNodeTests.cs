@@ -1,7 +1,7 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 

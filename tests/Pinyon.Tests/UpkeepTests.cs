@@ -1,6 +1,6 @@
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Observation;
+using Pinyon.Tests.Diagnostics;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 

@@ -1,8 +1,8 @@
 using Pinyon.Load.Keys;
 using Pinyon.Load.Options;
 using Pinyon.Load.Values;
+using Pinyon.Messages;
 using Pinyon.Peering;
-using Pinyon.Peers;
 
 namespace Pinyon.Load.Targets;
 

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.AspNetCore.Dashboard;
 

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Pinyon.Cluster;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 using Pinyon.Routing;
 using Pinyon.Store;
 

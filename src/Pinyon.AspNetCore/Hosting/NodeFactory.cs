@@ -5,11 +5,10 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Membership;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
+using Pinyon.Messages;
 using Pinyon.Peering;
-using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
-using Pinyon.Observation;
-using Pinyon.Versions;
+using Pinyon.Diagnostics;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid;
 

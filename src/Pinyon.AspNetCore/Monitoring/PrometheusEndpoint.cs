@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Text;
 using Microsoft.AspNetCore.Http;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.AspNetCore.Monitoring;
 

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Serialization;

@@ -1,5 +1,5 @@
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Peering.Bulk;
 

@@ -2,10 +2,10 @@ using System.Net;
 using System.Net.Security;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Pinyon.Peering.Frames;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Wire;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Bulk;
 

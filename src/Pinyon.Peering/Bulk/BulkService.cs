@@ -1,9 +1,10 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
-using Pinyon.Peering.Frames;
-using Pinyon.Peering.Lanes.Serving;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Wire;
 using Ticket = Pinyon.Peering.Wire.Ticket;
 
 namespace Pinyon.Peering.Bulk;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Grpc.Core;
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering.Bulk;
 

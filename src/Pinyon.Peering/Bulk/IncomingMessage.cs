@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
-using Pinyon.Peering.Frames;
-using Pinyon.Peers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Peering.Bulk;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using Grpc.Core;
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering.Bulk;
 

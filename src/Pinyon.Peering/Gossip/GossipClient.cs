@@ -1,9 +1,9 @@
 using System.Net;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
 using Pinyon.Peering.Identity;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peers.Details;
 
 namespace Pinyon.Peering.Gossip;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.Peering.Identity;
 

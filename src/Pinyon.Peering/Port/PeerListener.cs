@@ -3,9 +3,9 @@ using System.Net.Sockets;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Identity;
-using Pinyon.Peering.Lanes.Serving;
-using Pinyon.Peering.Lanes.Sockets;
 
 namespace Pinyon.Peering.Port;
 

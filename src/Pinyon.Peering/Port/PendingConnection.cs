@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Identity;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peering.Lanes.Sockets;
 
 namespace Pinyon.Peering.Port;
 

@@ -1,5 +1,5 @@
 using Pinyon.Server.Access;
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Admin;
 

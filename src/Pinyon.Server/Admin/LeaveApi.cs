@@ -1,7 +1,7 @@
 using System.Net;
 using Pinyon.Server.Access;
-using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Admin;
 

@@ -1,4 +1,4 @@
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Admin;
 

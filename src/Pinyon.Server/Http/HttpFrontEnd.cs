@@ -1,9 +1,9 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Pinyon.Server.Access;
-using Pinyon.Server.Http.Answers;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Http;
 

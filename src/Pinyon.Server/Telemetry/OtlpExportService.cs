@@ -5,7 +5,7 @@ using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Telemetry;

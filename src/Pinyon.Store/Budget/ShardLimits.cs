@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Expiration;
 using Pinyon.Store.Index;
-using Pinyon.Store.Observation;
 using Pinyon.Store.Pages;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Budget;
 

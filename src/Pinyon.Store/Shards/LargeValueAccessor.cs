@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Expiration;
-using Pinyon.Store.Observation;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Shards;
 

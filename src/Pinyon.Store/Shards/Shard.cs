@@ -4,9 +4,9 @@ using Pinyon.Store.Entries;
 using Pinyon.Store.Eviction;
 using Pinyon.Store.Expiration;
 using Pinyon.Store.Index;
-using Pinyon.Store.Observation;
 using Pinyon.Store.Pages;
 using Pinyon.Store.Removals;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Shards;
 

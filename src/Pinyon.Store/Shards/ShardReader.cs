@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Expiration;
 using Pinyon.Store.Index;
-using Pinyon.Store.Observation;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Shards;
 

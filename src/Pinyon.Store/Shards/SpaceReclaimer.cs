@@ -1,7 +1,7 @@
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
-using Pinyon.Store.Observation;
 using Pinyon.Store.Pages;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Shards;
 

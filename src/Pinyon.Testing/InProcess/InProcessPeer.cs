@@ -1,11 +1,10 @@
 using System.Buffers;
 using System.Net.Sockets;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Frames;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
-using Pinyon.Peers.Details;
+using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Testing.InProcess;
 

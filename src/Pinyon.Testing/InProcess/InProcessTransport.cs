@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Testing.InProcess;
 

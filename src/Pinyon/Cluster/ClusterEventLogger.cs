@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Observation;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
 
 namespace Pinyon.Cluster;
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
-using Pinyon.Cluster.Leases;
 using Pinyon.Cluster.Slots;
-using Pinyon.Peers;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Routing;
 
 namespace Pinyon.Cluster;

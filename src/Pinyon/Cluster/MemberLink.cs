@@ -1,10 +1,8 @@
-using Pinyon.Cluster.Leases;
-using Pinyon.Cluster.Slots;
-using Pinyon.Observation;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Routing;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Cluster;
 

@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Cluster.Floors;
-using Pinyon.Cluster.Slots;
-using Pinyon.Observation;
-using Pinyon.Peers.Details;
-using Pinyon.Versions;
+using Pinyon.Cluster.Watermarks;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Cluster;
 

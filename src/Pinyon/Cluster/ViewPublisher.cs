@@ -1,9 +1,8 @@
 using System.Collections.Immutable;
-using Pinyon.Cluster.Leases;
 using Pinyon.Cluster.Slots;
-using Pinyon.Observation;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Routing;
 
 namespace Pinyon.Cluster;

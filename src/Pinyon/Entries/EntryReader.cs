@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 

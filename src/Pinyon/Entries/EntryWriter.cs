@@ -1,5 +1,5 @@
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 

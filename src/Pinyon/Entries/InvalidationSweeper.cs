@@ -1,6 +1,6 @@
 using Pinyon.Routing;
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 

@@ -1,6 +1,6 @@
 using Pinyon.Loading;
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 

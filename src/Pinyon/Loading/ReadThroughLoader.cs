@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.Loading;
 

@@ -1,5 +1,5 @@
+using Pinyon.Messages;
 using Pinyon.Peering;
-using Pinyon.Peers;
 
 namespace Pinyon.AspNetCore.Tests.Fusion;
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Fusion;

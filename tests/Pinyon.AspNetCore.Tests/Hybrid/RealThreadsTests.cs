@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

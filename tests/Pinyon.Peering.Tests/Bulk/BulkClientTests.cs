@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;

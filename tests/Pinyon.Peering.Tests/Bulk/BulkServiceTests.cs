@@ -1,11 +1,11 @@
 using Grpc.Core;
 using Grpc.Health.V1;
 using Grpc.Reflection.V1Alpha;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Frames;
+using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;

@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing;
-using Pinyon.Peering.Frames;
-using Pinyon.Peers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Peering.Tests.Bulk;
 

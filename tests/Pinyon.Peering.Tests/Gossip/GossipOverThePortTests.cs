@@ -4,11 +4,11 @@ using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Gossip;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Gossip;

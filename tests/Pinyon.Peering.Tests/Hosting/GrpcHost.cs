@@ -4,9 +4,9 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
-using Pinyon.Peering.Lanes.Serving;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Connections.Serving;
 
 namespace Pinyon.Peering.Tests.Hosting;
 

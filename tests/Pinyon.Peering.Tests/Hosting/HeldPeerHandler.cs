@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering.Tests.Hosting;
 

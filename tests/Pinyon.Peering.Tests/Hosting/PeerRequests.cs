@@ -1,5 +1,4 @@
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering.Tests.Hosting;
 

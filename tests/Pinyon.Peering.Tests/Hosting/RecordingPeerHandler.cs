@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Peering.Tests.Hosting;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 

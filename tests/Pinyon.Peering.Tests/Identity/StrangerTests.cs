@@ -4,12 +4,11 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
 using Pinyon.Peering.Identity;
-using Pinyon.Peering.Lanes;
+using Pinyon.Peering.Tests.Connections;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peering.Tests.Lanes;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
 using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;

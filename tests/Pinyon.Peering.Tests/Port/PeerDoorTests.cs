@@ -1,15 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peering.Lanes.Serving;
-using Pinyon.Peering.Lanes.Sockets;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Port;
+using Pinyon.Peering.Tests.Connections;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
-using Pinyon.Peering.Tests.Lanes;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Port;

@@ -1,8 +1,8 @@
 using System.Text.Json;
-using Pinyon.Peering.Frames;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
 
 namespace Pinyon.Peering.Tests.Python;
 

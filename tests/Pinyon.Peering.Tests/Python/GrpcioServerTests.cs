@@ -1,9 +1,9 @@
 using System.Globalization;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
 
 namespace Pinyon.Peering.Tests.Python;
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Peers;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Testing;

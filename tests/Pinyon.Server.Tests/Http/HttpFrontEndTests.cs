@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http;
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Tests.Http;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Tests.Http;
 

@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Server.Tests.Http;

@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using Pinyon.Server.Http.Answers;
+using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Tests.Http;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Server.Compatibility;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Tests.Http;

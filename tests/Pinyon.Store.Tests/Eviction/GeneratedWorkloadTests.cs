@@ -79,7 +79,7 @@ public sealed class GeneratedWorkloadTests
 
     private static Trace Generate(string workload) => StreamKinds.Make(workload, Capacity, seed: 1);
 
-    private static int CountMisses(Trace trace, Func<PolicyEntries, IEvictionPolicy> createPolicy)
+    private static int CountMisses(Trace trace, Func<PolicyEntryAccessor, IEvictionPolicy> createPolicy)
     {
         using var cache = new PolicyCache(Capacity, trace.Unique, seed: 0, createPolicy);
         return trace.Keys.Index().Count(request => !cache.Ask(request.Item, request.Index));

@@ -1,5 +1,5 @@
-using Pinyon.Peering.Lanes;
-using Pinyon.Peering.Lanes.Serving;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
 
 namespace Pinyon.TestKit.Network;
 

@@ -1,10 +1,10 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Lanes.Serving;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Peering.Connections.Serving;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.TestKit.Network;

@@ -1,8 +1,8 @@
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Lanes;
-using Pinyon.Peers;
-using Pinyon.Peers.Budget;
+using Pinyon.Peering.Connections;
 
 namespace Pinyon.TestKit.Network;
 

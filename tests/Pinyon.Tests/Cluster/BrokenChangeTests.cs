@@ -1,8 +1,8 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Observation;
+using Pinyon.Tests.Diagnostics;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 

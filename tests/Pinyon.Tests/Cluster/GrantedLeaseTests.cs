@@ -1,7 +1,6 @@
-using Pinyon.Cluster;
-using Pinyon.Cluster.Leases;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Testing.InProcess;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,6 +1,6 @@
-using Pinyon.Peers;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Handoff;
+using Pinyon.Messages;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 

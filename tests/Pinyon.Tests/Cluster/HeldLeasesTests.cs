@@ -1,4 +1,4 @@
-using Pinyon.Cluster.Leases;
+using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
-using Pinyon.Cluster.Leases;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Cluster;
-using Pinyon.Observation;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,9 +1,8 @@
 using Pinyon.Cluster;
-using Pinyon.Cluster.Leases;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 

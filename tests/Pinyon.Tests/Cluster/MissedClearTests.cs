@@ -1,10 +1,10 @@
 using System.Text;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Replicas;
+using Pinyon.Tests.Operations;
+using Pinyon.Tests.Replication;
 
 namespace Pinyon.Tests.Cluster;
 

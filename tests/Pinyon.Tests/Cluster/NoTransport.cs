@@ -1,4 +1,4 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 
 namespace Pinyon.Tests.Cluster;
 

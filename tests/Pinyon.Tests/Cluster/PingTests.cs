@@ -1,7 +1,7 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Replicas;
+using Pinyon.Tests.Operations;
+using Pinyon.Tests.Replication;
 
 namespace Pinyon.Tests.Cluster;
 

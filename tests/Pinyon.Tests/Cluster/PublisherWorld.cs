@@ -1,8 +1,8 @@
 using Pinyon.Cluster;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,5 +1,5 @@
 using Pinyon.Cluster;
-using Pinyon.Cluster.Leases;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 

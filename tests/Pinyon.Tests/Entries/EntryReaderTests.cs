@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.Store;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 

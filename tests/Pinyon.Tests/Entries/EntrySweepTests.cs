@@ -3,7 +3,7 @@ using Pinyon.Entries;
 using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.TestKit;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 

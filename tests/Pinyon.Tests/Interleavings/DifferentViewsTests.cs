@@ -1,7 +1,7 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Routing;
-using Pinyon.Tests.Handoff;
+using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 

@@ -1,8 +1,8 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
+using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Handoff;
+using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 

@@ -1,8 +1,8 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Tests.Handoff;
 using Pinyon.Tests.Loading;
+using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 

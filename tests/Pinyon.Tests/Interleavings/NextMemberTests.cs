@@ -1,6 +1,6 @@
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Replicas;
+using Pinyon.Tests.Replication;
 
 namespace Pinyon.Tests.Interleavings;
 

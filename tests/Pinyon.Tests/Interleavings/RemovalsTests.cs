@@ -1,8 +1,8 @@
 using Pinyon.Entries;
-using Pinyon.Peers;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Groups;
-using Pinyon.Tests.Handoff;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Interleavings;
 

@@ -1,5 +1,5 @@
 using System.Threading.Channels;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 

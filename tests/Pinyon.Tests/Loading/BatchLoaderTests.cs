@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
-using Pinyon.Peers;
-using Pinyon.Tests.Groups;
+using Pinyon.Messages;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 

@@ -1,4 +1,4 @@
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 

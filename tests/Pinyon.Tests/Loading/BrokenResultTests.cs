@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using Pinyon.Tests.Groups;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 

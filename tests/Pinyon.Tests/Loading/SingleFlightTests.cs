@@ -1,6 +1,6 @@
 using Pinyon.Loading;
-using Pinyon.Peers;
-using Pinyon.Tests.Groups;
+using Pinyon.Messages;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 

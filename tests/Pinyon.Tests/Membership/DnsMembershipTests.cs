@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Cluster.Slots;
 using Pinyon.Membership;
 using Pinyon.Membership.Dns;
+using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 

@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Groups;
-using Pinyon.Observation;
+using Pinyon.Diagnostics;
+using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

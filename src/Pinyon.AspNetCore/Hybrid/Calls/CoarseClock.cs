@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Versions;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

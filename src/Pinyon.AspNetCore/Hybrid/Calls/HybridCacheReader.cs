@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Levels;
-using Pinyon.Versions;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

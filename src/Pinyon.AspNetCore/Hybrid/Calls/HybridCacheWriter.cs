@@ -1,9 +1,8 @@
-using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Entries;
-using Pinyon.Groups;
-using Pinyon.Peers;
-using Pinyon.Peers.Details;
+using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Store;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;

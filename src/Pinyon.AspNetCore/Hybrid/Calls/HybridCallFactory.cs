@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;

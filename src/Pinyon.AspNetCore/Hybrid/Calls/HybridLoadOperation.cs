@@ -1,10 +1,9 @@
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Levels;
-using Pinyon.Groups.Owned;
-using Pinyon.Loading;
-using Pinyon.Peers;
-using Pinyon.Versions;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.Loading.Leases;
+using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

@@ -1,5 +1,5 @@
 using System.Runtime.ExceptionServices;
-using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

@@ -1,4 +1,4 @@
-using Pinyon.AspNetCore.Hybrid.Levels;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Observation;
 
 namespace Pinyon.Membership.Gossip;
 

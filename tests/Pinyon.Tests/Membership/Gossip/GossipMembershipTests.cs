@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Observation;
+using Pinyon.Tests.Diagnostics;
 
 namespace Pinyon.Tests.Membership.Gossip;
 

@@ -1,0 +1,22 @@
+using System.Collections.Immutable;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>The metadata that a <c>HybridCache</c> entry needs for fail-safe and eager refresh.</summary>
+/// <param name="FailSafePeriod">
+/// The length of the fail-safe period in milliseconds. During this last part of its time to live, the entry counts as
+/// expired and only fail-safe may return it.
+/// </param>
+/// <param name="RefreshPeriod">
+/// The length of the eager refresh period in milliseconds. During this period just before the entry expires, a hit
+/// reloads the value in the background.
+/// </param>
+/// <param name="Tags">The entry's tags, which are attached again when fail-safe stores the entry again.</param>
+internal sealed record EntryReloadInfo(long FailSafePeriod, long RefreshPeriod, ImmutableArray<ReadOnlyMemory<byte>> Tags)
+{
+    /// <inheritdoc cref="PinyonEntryContext.ETag"/>
+    public string? ETag { get; init; }
+
+    /// <inheritdoc cref="PinyonEntryContext.LastModified"/>
+    public DateTimeOffset? LastModified { get; init; }
+}

@@ -1,0 +1,21 @@
+using Microsoft.Extensions.Caching.Hybrid;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>The validated arguments of a <c>HybridCache</c> call that was not served by the L1 fast path.</summary>
+/// <param name="KeyText">The key as a string, which is used for the in-process (L1) cache.</param>
+/// <param name="Key">The key as UTF-8 bytes, which is used for the cluster.</param>
+/// <param name="Options">
+/// The effective entry options: those of the call, merged with those for the key's prefix and the cache's defaults.
+/// </param>
+/// <param name="Tags">The tags to attach to an entry that the call stores, or null if there are none.</param>
+internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptions Options, string[]? Tags)
+{
+    public bool ReadsL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead);
+
+    public bool WritesL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
+
+    public bool ReadsCluster => !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheRead);
+
+    public bool WritesCluster => !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheWrite);
+}

@@ -1,0 +1,132 @@
+using System.Runtime.CompilerServices;
+using Pinyon.NearCaching;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>
+/// The part of an in-process (L1) cache entry that does not depend on the value's type: key, version, expiration and
+/// eviction state. All times are milliseconds on the node's monotonic clock.
+/// </summary>
+internal abstract class L1Entry
+{
+    /// <summary>
+    /// The estimated memory overhead of an entry in bytes, excluding its key and value. It covers the entry object, its
+    /// change token, and its dictionary and list nodes in the L1 cache.
+    /// </summary>
+    private const int OverheadBytes = 400;
+
+    /// <summary>
+    /// The minimum time between two attempts to start an eager refresh of the entry, in milliseconds.
+    /// </summary>
+    private const long RefreshRetryMilliseconds = 1000;
+
+    private long _refreshAt;
+    private volatile EntryChangeToken? _changeToken;
+
+    /// <summary>Creates an L1 entry, and computes its size and expiration times.</summary>
+    /// <param name="call">The call that read or wrote the value. It provides the key and the entry options.</param>
+    /// <param name="reloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+    /// <param name="payloadSize">The size of the serialized payload in bytes.</param>
+    /// <param name="now">
+    /// The current time, read before the request to the cluster was sent, so that the L1 entry cannot outlive the
+    /// cluster's entry.
+    /// </param>
+    /// <param name="timeToLive">
+    /// The remaining time to live in the cluster in milliseconds, or 0 if the entry does not expire.
+    /// </param>
+    protected L1Entry(HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
+    {
+        Key = call.KeyText;
+        ReloadInfo = reloadInfo;
+        Size = OverheadBytes + (sizeof(char) * Key.Length) + (call.Options.LocalSize ?? payloadSize);
+        FailSafeEndsAt = now + (timeToLive == 0 ? EntryLifetime.MaxMilliseconds : Math.Min(timeToLive, EntryLifetime.MaxMilliseconds));
+        ExpiresAt = FailSafeEndsAt - (reloadInfo?.FailSafePeriod ?? 0);
+        RetainedUntil = Math.Min(FailSafeEndsAt, now + EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, defaultValue: FailSafeEndsAt));
+        _refreshAt = ExpiresAt - (reloadInfo?.RefreshPeriod ?? 0);
+    }
+
+    public string Key { get; }
+
+    public EntryReloadInfo? ReloadInfo { get; }
+
+    /// <summary>The number of bytes that this entry counts towards the size limit of the L1 cache.</summary>
+    public long Size { get; }
+
+    /// <summary>The time at which the entry expires. After this time, only fail-safe may return its value.</summary>
+    public long ExpiresAt { get; set; }
+
+    /// <summary>
+    /// The time at which the fail-safe period ends. After this time, the entry's value is never returned.
+    /// </summary>
+    public long FailSafeEndsAt { get; }
+
+    /// <summary>
+    /// The time at which the entry is dropped from the L1 cache, even if the cluster still stores it.
+    /// </summary>
+    public long RetainedUntil { get; }
+
+    /// <summary>
+    /// The entry's version in the cluster or, for a local-only entry, a version from this node's hybrid logical clock.
+    /// </summary>
+    public ulong Version { get; set; }
+
+    /// <summary>
+    /// The CRC-32C checksum of the serialized payload. It is compared together with <see cref="Version"/>, because the
+    /// two sides of a network partition can assign the same version to different values.
+    /// </summary>
+    public uint Checksum { get; init; }
+
+    /// <summary>
+    /// The tag state of an entry that exists only in this instance's L1 cache, or null if the entry was written to the
+    /// cluster.
+    /// </summary>
+    public LocalOnlyEntryValidator? LocalOnly { get; set; }
+
+    /// <summary>
+    /// This entry's node in the L1 cache's eviction list. Guarded by the lock of <see cref="L1Cache"/>.
+    /// </summary>
+    public LinkedListNode<L1Entry>? EvictionNode { get; set; }
+
+    /// <summary>
+    /// The visited flag of SIEVE eviction: true if the entry has been read since the eviction scan last passed it.
+    /// </summary>
+    public bool IsVisited { get; set; }
+
+    /// <summary>
+    /// Returns true if the entry can be served on the fast path: it is up to date, has not expired, and is not due for
+    /// an eager refresh.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsHit(long now) => IsCurrent(now) && now < _refreshAt && now < ExpiresAt && now < RetainedUntil;
+
+    /// <summary>
+    /// Returns true if the entry is known not to have been overwritten or removed, so that the key's owner need not be
+    /// contacted.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsCurrent(long now) => _changeToken?.IsValid(now) ?? LocalOnly?.IsValid(this, now) ?? false;
+
+    /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
+    /// <param name="changeToken">
+    /// A change token that stays valid as long as the owner has no newer value, or null if the owner issued none.
+    /// </param>
+    /// <param name="isExpired">
+    /// True if the whole cache has been expired since the entry was stored, so that only fail-safe may return the
+    /// value.
+    /// </param>
+    public void Confirm(EntryChangeToken? changeToken, bool isExpired)
+    {
+        if (isExpired) ExpiresAt = 0;
+        if (changeToken is not null) _changeToken = changeToken;
+    }
+
+    /// <summary>
+    /// Returns true if the entry is due for an eager refresh and this caller should start it. At most one caller per
+    /// second gets true.
+    /// </summary>
+    public bool TryBeginRefresh(long now)
+    {
+        long due = Volatile.Read(ref _refreshAt);
+        return now >= due && Interlocked.CompareExchange(ref _refreshAt, now + RefreshRetryMilliseconds, due) == due;
+    }
+}

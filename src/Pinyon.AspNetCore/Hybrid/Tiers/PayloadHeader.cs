@@ -1,0 +1,105 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Text;
+using Pinyon.Messages;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>The header that precedes each serialized <c>HybridCache</c> value that is stored in the cluster.</summary>
+/// <param name="FormatId">The ID of the serialization format in which the value was written.</param>
+/// <param name="SchemaVersion">The schema version that the application assigned to the value's type.</param>
+/// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
+/// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+internal readonly record struct PayloadHeader(uint FormatId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
+{
+    // The binary layout of a payload:
+    //
+    //   'H' | format u8 = 1 | flags u8 | serializer u32 | schema i32 | reload info, if flagged | value
+    //
+    //   flags         1 = the value is null, 2 = reload info is present
+    //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
+    //
+    // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
+    // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need
+    // not agree.
+
+    private const byte NullFlag = 1;
+    private const byte ReloadInfoFlag = 2;
+
+    private static ReadOnlySpan<byte> Signature => [(byte)'H', 1];
+
+    /// <summary>
+    /// Splits a payload into its header and the serialized value. The input is untrusted, because any client can write
+    /// to the cache group.
+    /// </summary>
+    /// <returns>False if the input does not start with a valid header.</returns>
+    public static bool TryRead(ReadOnlyMemory<byte> payload, out PayloadHeader header, out ReadOnlyMemory<byte> value)
+    {
+        header = default;
+        value = default;
+        var reader = new SequenceReader<byte>(new(payload));
+        if (!reader.IsNext(Signature, advancePast: true)) return false;
+        if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag)) return false;
+        if (!reader.TryReadLittleEndian(out int formatId)) return false;
+        if (!reader.TryReadLittleEndian(out int schema)) return false;
+
+        bool hasReload = (flags & ReloadInfoFlag) != 0;
+        header = new((uint)formatId, schema, (flags & NullFlag) != 0, hasReload ? ReadReloadInfo(ref reader) : null);
+        value = payload[(int)reader.Consumed..];
+        return !hasReload || header.ReloadInfo is not null;
+    }
+
+    public void Write(IBufferWriter<byte> target)
+    {
+        target.Write(Signature);
+        target.Write([(byte)((IsNull ? NullFlag : 0) | (ReloadInfo is null ? 0 : ReloadInfoFlag))]);
+        Write(target, FormatId, sizeof(uint));
+        Write(target, SchemaVersion, sizeof(int));
+        if (ReloadInfo is null) return;
+
+        Write(target, ReloadInfo.FailSafePeriod, sizeof(long));
+        Write(target, ReloadInfo.RefreshPeriod, sizeof(long));
+        Write(target, ReloadInfo.LastModified?.UtcTicks ?? 0, sizeof(long));
+        WriteString(target, Encoding.UTF8.GetBytes(ReloadInfo.ETag ?? ""));
+        Write(target, ReloadInfo.Tags.Length, sizeof(byte));
+        foreach (ReadOnlyMemory<byte> tag in ReloadInfo.Tags) WriteString(target, tag.Span);
+    }
+
+    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader)
+    {
+        if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long failSafePeriod)) return null;
+        if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
+        if (!TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)) return null;
+        if (ReadString(ref reader) is not { } etag) return null;
+        if (!reader.TryRead(out byte count) || count > PeerItem.MaxTags) return null;
+
+        var tags = new ReadOnlyMemory<byte>[count];
+        for (int i = 0; i < count; i++) tags[i] = ReadString(ref reader);
+        if (Array.Exists(tags, static tag => tag.Length is 0 or > PeerItem.MaxTagLength)) return null;
+        return new EntryReloadInfo(failSafePeriod, refreshPeriod, [.. tags])
+        {
+            ETag = etag.Length == 0 ? null : Encoding.UTF8.GetString(etag),
+            LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
+        };
+    }
+
+    private static bool TryRead(ref SequenceReader<byte> reader, long max, out long number) =>
+        reader.TryReadLittleEndian(out number) && number >= 0 && number <= max;
+
+    private static byte[]? ReadString(ref SequenceReader<byte> reader) =>
+        reader.TryReadLittleEndian(out int length) && length >= 0 && reader.TryReadExact(length, out var text)
+            ? text.ToArray()
+            : null;
+
+    private static void WriteString(IBufferWriter<byte> target, ReadOnlySpan<byte> text)
+    {
+        Write(target, text.Length, sizeof(int));
+        target.Write(text);
+    }
+
+    private static void Write(IBufferWriter<byte> target, long number, int bytes)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(target.GetSpan(sizeof(long)), number);
+        target.Advance(bytes);
+    }
+}

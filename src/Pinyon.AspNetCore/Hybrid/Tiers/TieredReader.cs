@@ -1,0 +1,136 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Requests;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>
+/// Reads an entry from the in-process (L1) cache or from the key's owner in the cluster (L2), and keeps the L1 cache
+/// consistent with the cluster.
+/// </summary>
+internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer serializer, HybridEventReporter events)
+{
+    // An L1 entry is returned without contacting the owner only while its change token is valid. The token becomes
+    // invalid when the key is written, when the read lease expires, when the membership changes, when entries are
+    // cleared, and after ten seconds. The entry then stays in L1: the next read sends its version to the owner, which
+    // usually replies "unchanged" and issues a new token. A token that is invalidated unnecessarily therefore costs one
+    // small round trip, but no transfer or deserialization of the value.
+
+    public L1Cache L1 => l1;
+
+    public L2Cache L2 => l2;
+
+    public PayloadSerializer Serializer => serializer;
+
+    public long Now => l2.Node.Time.Now;
+
+    /// <summary>
+    /// Looks up a key in the L1 cache and, if necessary, at the key's owner. A failed request to the owner is reported
+    /// in the result instead of being thrown.
+    /// </summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(HybridCall call, CancellationToken cancellationToken)
+    {
+        // 1. Use the L1 entry if it is known to be up to date.
+        long now = Now;
+        TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
+        if (l1Entry?.IsCurrent(now) == true && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
+            && (l1Result.IsHit || l1Entry.LocalOnly is null || !call.ReadsCluster))
+        {
+            return l1Result;
+        }
+
+        // 2. Send a read to the key's owner. Even if the call disables cluster reads, the owner has to confirm that an
+        //    existing L1 entry is still up to date.
+        TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
+        if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
+        var item = new PeerItem(call.Key, Flags: clusterEntry?.Checksum ?? 0, ExpectedVersion: clusterEntry?.Version ?? 0)
+        {
+            IsHot = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0),
+        };
+        try
+        {
+            (PeerResult result, EntryChangeToken? changeToken) = await l2.ReadAsync(item, cancellationToken);
+            return ApplyReply(call, l1Entry, result, changeToken, now);
+        }
+        catch (CacheException exception)
+        {
+            events.Report(HybridCacheEventKind.ClusterFailed, call.KeyText, call.Tags, exception);
+            // Do not return the unconfirmed L1 entry, because the key may have been removed in the cluster.
+            return Miss<T>(version: 0) with { Kind = HybridCacheEventKind.ClusterFailed };
+        }
+    }
+
+    /// <summary>
+    /// Stores an entry that this instance has written in the L1 cache, or removes the key from L1 if the call disables
+    /// L1 writes. The entry is served only after the key's owner has confirmed its version.
+    /// </summary>
+    public void StoreInL1(HybridCall call, L1Entry entry, ulong version)
+    {
+        entry.Version = version;
+        if (call.WritesL1) l1.Put(entry);
+        else l1.Remove(l1.Find(call.KeyText));
+    }
+
+    /// <summary>
+    /// Stores an entry that is not written to the cluster in the L1 cache, together with its tags so that tag
+    /// invalidation still applies to it.
+    /// </summary>
+    public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
+    {
+        entry.LocalOnly = new LocalOnlyEntryValidator(TagList.Encode(lifetime.Tags), l2.Watermarks, Now);
+        StoreInL1(call, entry, version);
+    }
+
+    /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
+    public bool IsInvalidated(in EntryLifetime lifetime, ulong version) =>
+        version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, TagList.Encode(lifetime.Tags));
+
+    private static TieredLookupResult<T> Miss<T>(ulong version) => new(null, default!, version, HybridCacheEventKind.Miss);
+
+    private TypedL1Entry<T>? FindInL1<T>(HybridCall call, long now) =>
+        call.ReadsL1 && l1.Find(call.KeyText) is TypedL1Entry<T> entry && now < entry.RetainedUntil ? entry : null;
+
+    /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
+    private TieredLookupResult<T> ApplyReply<T>(HybridCall call, TypedL1Entry<T>? l1Entry, in PeerResult result, EntryChangeToken? changeToken, long now)
+    {
+        // Check L1 again: a concurrent caller may already have stored this version, in which case it need not be
+        // deserialized again.
+        if (result.Status is PeerStatus.Found) l1Entry = FindInL1<T>(call, now);
+        if (result.Status is not PeerStatus.NotFound && l1Entry is { LocalOnly: null }
+            && (l1Entry.Version, l1Entry.Checksum) == (result.Version, result.Flags))
+        {
+            l1Entry.Confirm(changeToken, result.IsExpired);
+            return ReadEntry(l1Entry, HybridCacheEventKind.Hit, now);
+        }
+
+        // A local-only value may have been stored while the reply was in transit. If it has not expired, it takes
+        // precedence over the cluster's value.
+        bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(now);
+        bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
+        bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
+        if (hasClusterValue && !prefersLocalValue && serializer.Deserialize(call, result, now, out T value) is { } entry)
+        {
+            entry.Confirm(changeToken, result.IsExpired);
+            if (call.WritesL1) l1.Put(entry);
+            l1.ReportEvictions();
+            return ToResult(entry, value, HybridCacheEventKind.Hit, now);
+        }
+
+        if (hasLocalOnlyEntry) return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = result.Version };
+        l1.Remove(l1Entry);
+        return Miss<T>(result.Version);
+    }
+
+    private TieredLookupResult<T> ReadEntry<T>(TypedL1Entry<T> entry, HybridCacheEventKind kind, long now)
+    {
+        if (entry.TryRead(out T value)) return ToResult(entry, value, kind, now);
+        l1.Remove(entry);
+        return Miss<T>(version: 0);
+    }
+
+    private static TieredLookupResult<T> ToResult<T>(TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
+        new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss);
+}

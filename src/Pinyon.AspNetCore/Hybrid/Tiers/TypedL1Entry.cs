@@ -1,0 +1,69 @@
+using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Serialization;
+
+namespace Pinyon.AspNetCore.Hybrid.Tiers;
+
+/// <summary>
+/// An in-process (L1) cache entry with a typed value. The value is held as an object if it can be shared or
+/// shallow-copied, and otherwise as bytes that are deserialized for each caller.
+/// </summary>
+internal sealed class TypedL1Entry<T>(HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
+    : L1Entry(call, reloadInfo, payloadSize, now, timeToLive)
+{
+    private ValueCodec<T>? _codec;
+    private ReadOnlyMemory<byte> _serialized;
+    private CloneStrategy _cloneStrategy = CloneStrategy.SameInstance;
+    private T _value = default!;
+
+    /// <summary>Sets the entry's value to an immutable object, which all callers will share.</summary>
+    public void SetSharedValue(T value) => _value = value;
+
+    /// <summary>
+    /// Sets the entry's value from its serialized form. Exceptions from the serializer propagate to the caller.
+    /// </summary>
+    /// <returns>A deserialized object that the caller may use and modify.</returns>
+    public T SetSerializedValue(ValueCodec<T> codec, ReadOnlyMemory<byte> serialized)
+    {
+        T value = codec.Read(serialized);
+        bool isDerived = codec.CloneStrategy is CloneStrategy.ShallowCopy && value?.GetType() != typeof(T);
+        _cloneStrategy = isDerived ? CloneStrategy.Deserialize : codec.CloneStrategy;
+        if (_cloneStrategy is CloneStrategy.Deserialize)
+        {
+            _codec = codec;
+            _serialized = serialized;
+        }
+        else
+        {
+            _value = value;
+        }
+
+        return _cloneStrategy is CloneStrategy.ShallowCopy ? (T)CloneStrategySelector.ShallowCopy(value!) : value;
+    }
+
+    /// <summary>
+    /// Gets the value for one caller, copying it if the type is mutable, and marks the entry as visited for eviction.
+    /// </summary>
+    /// <returns>False if the serializer threw, although it deserialized the same bytes successfully before.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryRead(out T value)
+    {
+        if (!IsVisited) IsVisited = true;
+        value = _value;
+        return _cloneStrategy is CloneStrategy.SameInstance || TryCopy(ref value);
+    }
+
+    private bool TryCopy(ref T value)
+    {
+        try
+        {
+            value = _codec is null ? (T)CloneStrategySelector.ShallowCopy(value!) : _codec.Read(_serialized);
+            return true;
+        }
+        catch (Exception)
+        {
+            // The caller fetches the entry from the cluster again, and reports the error if deserialization also fails
+            // then.
+            return false;
+        }
+    }
+}

@@ -1,0 +1,290 @@
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using Pinyon.Messages;
+using Pinyon.Store;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Encodes and decodes the individual items within a request.</summary>
+internal static class ItemCodec
+{
+    // Wire format of an item: field mask u16 | key length u16 | key | the fields whose bits are set, in this order:
+    //
+    //   value             length u32; the bytes are in the payload
+    //   flags             u32
+    //   time to live      ms i64
+    //   condition         u8
+    //   expected version  u64
+    //   time to idle      ms i64
+    //   tags              count u8 | for each tag: length u8 | tag
+    //   hot               no data
+    //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64
+    //   update            kind u8 | amount i64
+    //   scan              cursor u64 | count u32 | count only u8 | pattern length u16 | pattern
+
+    /// <summary>
+    /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
+    /// </summary>
+    public const int MinSize = sizeof(ushort) + sizeof(ushort);
+
+    private const int StateSize = 3 * sizeof(ulong) + 1;
+    private const int UpdateSize = 1 + sizeof(long);
+    private const int ScanSize = sizeof(ulong) + sizeof(uint) + 1 + sizeof(ushort);
+
+    [Flags]
+    private enum Fields : ushort
+    {
+        None = 0,
+        Value = 1 << 0,
+        Flags = 1 << 1,
+        TimeToLive = 1 << 2,
+        When = 1 << 3,
+        Expected = 1 << 4,
+        TimeToIdle = 1 << 5,
+        Tags = 1 << 6,
+        Hot = 1 << 7,
+        State = 1 << 8,
+        Update = 1 << 9,
+        Scan = 1 << 10,
+        Details = State | Update | Scan,
+        All = (Scan << 1) - 1,
+    }
+
+    [Flags]
+    private enum StateFlags : byte
+    {
+        None = 0,
+        Removed = 1,
+        Negative = 2,
+        Provisional = 4,
+    }
+
+    /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
+    public static int SizeOf(in PeerItem item)
+    {
+        int size = MinSize + item.Key.Bytes.Length;
+        Fields fields = FieldsOf(item);
+        if (fields is Fields.None) return size;
+
+        size += fields.HasFlag(Fields.Value) ? sizeof(uint) : 0;
+        size += fields.HasFlag(Fields.Flags) ? sizeof(uint) : 0;
+        size += fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0;
+        size += fields.HasFlag(Fields.When) ? 1 : 0;
+        size += fields.HasFlag(Fields.Expected) ? sizeof(ulong) : 0;
+        size += fields.HasFlag(Fields.TimeToIdle) ? sizeof(long) : 0;
+        size += fields.HasFlag(Fields.State) ? StateSize : 0;
+        size += fields.HasFlag(Fields.Update) ? UpdateSize : 0;
+        size += fields.HasFlag(Fields.Scan) ? ScanSize + item.Scan!.Pattern.Length : 0;
+        if (fields.HasFlag(Fields.Tags))
+        {
+            size++;
+            foreach (ReadOnlyMemory<byte> tag in item.Tags) size += 1 + tag.Length;
+        }
+
+        return size;
+    }
+
+    public static void Write(in PeerItem item, ref MessageWriter message)
+    {
+        Fields fields = FieldsOf(item);
+        message.Write((ushort)fields);
+        message.Write((ushort)item.Key.Bytes.Length);
+        message.Write(item.Key.Bytes.Span);
+        if (fields is Fields.None) return;
+
+        if (fields.HasFlag(Fields.Value)) message.Write((uint)item.Length);
+        if (fields.HasFlag(Fields.Flags)) message.Write(item.Flags);
+        if (fields.HasFlag(Fields.TimeToLive)) message.Write(item.TimeToLive);
+        if (fields.HasFlag(Fields.When)) message.Write(ToWire(item.When));
+        if (fields.HasFlag(Fields.Expected)) message.Write(item.ExpectedVersion);
+        if (fields.HasFlag(Fields.TimeToIdle)) message.Write(item.TimeToIdle);
+        if (fields.HasFlag(Fields.Tags)) WriteTags(item.Tags, ref message);
+        if (item.State is { } state) Write(state, ref message);
+        if (item.Update is { } update)
+        {
+            message.Write((byte)update.Kind);
+            message.Write(update.Amount);
+        }
+
+        if (item.Scan is { } scan) Write(scan, ref message);
+    }
+
+    /// <summary>
+    /// Decodes one item and validates it for <paramref name="operation"/>. Returns <see cref="ProtocolError.None"/> on
+    /// success.
+    /// </summary>
+    public static ProtocolError Read(PeerOperation operation, ref MessageReader message, out PeerItem item)
+    {
+        item = default;
+        var fields = (Fields)message.ReadUInt16();
+        ReadOnlyMemory<byte> key = message.ReadBytes(message.ReadUInt16());
+        if (message.IsMalformed) return ProtocolError.Malformed;
+        if (!Fields.All.HasFlag(fields)) return ProtocolError.Unsupported;
+
+        ProtocolError error = ValidateKey(operation, key.Length);
+        if (error is not ProtocolError.None) return error;
+
+        CacheKey cacheKey = key.IsEmpty ? default : new CacheKey(key);
+        if (fields is Fields.None)
+        {
+            item = new PeerItem(cacheKey);
+            return ValidateDetail(operation, item);
+        }
+
+        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
+        ValueStream? stream = null;
+        item = new PeerItem(
+            cacheKey,
+            fields.HasFlag(Fields.Value) ? message.ReadValue(out stream) : default,
+            fields.HasFlag(Fields.Flags) ? message.ReadUInt32() : 0,
+            fields.HasFlag(Fields.TimeToLive) ? message.ReadInt64() : 0,
+            fields.HasFlag(Fields.When) ? (Condition)message.ReadByte() : Condition.Always,
+            fields.HasFlag(Fields.Expected) ? message.ReadUInt64() : 0)
+        {
+            Stream = stream,
+            TimeToIdle = fields.HasFlag(Fields.TimeToIdle) ? message.ReadInt64() : 0,
+            Tags = fields.HasFlag(Fields.Tags) ? ReadTags(ref message, out error) : default,
+            IsHot = fields.HasFlag(Fields.Hot),
+        };
+        error = error is ProtocolError.None ? ReadDetail(fields, ref message, ref item) : error;
+        if (message.IsMalformed) return ProtocolError.Malformed;
+        if (error is not ProtocolError.None) return error;
+        if ((item.TimeToLive | item.TimeToIdle) < 0) return ProtocolError.BadDuration;
+        return item.When > Condition.IfVersion ? ProtocolError.UnknownCondition : ValidateDetail(operation, item);
+    }
+
+    private static Fields FieldsOf(in PeerItem item) =>
+        (item.Length == 0 ? Fields.None : Fields.Value)
+        | (item.Flags == 0 ? Fields.None : Fields.Flags)
+        | (item.TimeToLive == 0 ? Fields.None : Fields.TimeToLive)
+        | (item.When is Condition.Always ? Fields.None : Fields.When)
+        | (item.ExpectedVersion == 0 ? Fields.None : Fields.Expected)
+        | (item.TimeToIdle == 0 ? Fields.None : Fields.TimeToIdle)
+        | (item.Tags.IsDefaultOrEmpty ? Fields.None : Fields.Tags)
+        | (item.IsHot ? Fields.Hot : Fields.None)
+        | (item.State is null ? Fields.None : Fields.State)
+        | (item.Update is null ? Fields.None : Fields.Update)
+        | (item.Scan is null ? Fields.None : Fields.Scan);
+
+    private static byte ToWire(Condition condition) => condition <= Condition.IfVersion
+        ? (byte)condition
+        : throw new ArgumentOutOfRangeException(nameof(condition), condition, "Peers do not accept this condition.");
+
+    private static void WriteTags(ImmutableArray<ReadOnlyMemory<byte>> tags, ref MessageWriter message)
+    {
+        message.Write(checked((byte)tags.Length));
+        foreach (ReadOnlyMemory<byte> tag in tags)
+        {
+            message.Write(checked((byte)tag.Length));
+            message.Write(tag.Span);
+        }
+    }
+
+    private static void Write(PeerEntryState state, ref MessageWriter message)
+    {
+        StateFlags flags = (state.IsRemoved ? StateFlags.Removed : StateFlags.None)
+            | (state.IsNegative ? StateFlags.Negative : StateFlags.None)
+            | (state.IsProvisional ? StateFlags.Provisional : StateFlags.None);
+        message.Write(state.Version);
+        message.Write((byte)flags);
+        message.Write(state.RefreshIn);
+        message.Write(state.StaleIfError);
+    }
+
+    private static void Write(PeerScan scan, ref MessageWriter message)
+    {
+        message.Write(scan.Cursor);
+        message.Write((uint)scan.Count);
+        message.Write(scan.CountOnly ? (byte)1 : (byte)0);
+        message.Write((ushort)scan.Pattern.Length);
+        message.Write(scan.Pattern.Span);
+    }
+
+    private static ImmutableArray<ReadOnlyMemory<byte>> ReadTags(ref MessageReader message, out ProtocolError error)
+    {
+        int count = message.ReadByte();
+        error = count > PeerItem.MaxTags ? ProtocolError.TooManyTags : ProtocolError.None;
+        if (count == 0 || error is not ProtocolError.None) return default;
+
+        var tags = new ReadOnlyMemory<byte>[count];
+        for (int i = 0; i < tags.Length && error is ProtocolError.None; i++)
+        {
+            tags[i] = message.ReadBytes(message.ReadByte());
+            error = tags[i].IsEmpty ? ProtocolError.BadTag : ProtocolError.None;
+        }
+
+        return ImmutableCollectionsMarshal.AsImmutableArray(tags);
+    }
+
+    private static ProtocolError ReadDetail(Fields fields, ref MessageReader message, ref PeerItem item)
+    {
+        switch (fields & Fields.Details)
+        {
+            case Fields.None:
+                return ProtocolError.None;
+            case Fields.State:
+                PeerEntryState state = ReadState(ref message);
+                item = item with { State = state };
+                if (state.Version == 0) return ProtocolError.NoState;
+                return (state.RefreshIn | state.StaleIfError) < 0 ? ProtocolError.BadDuration : ProtocolError.None;
+            case Fields.Update:
+                var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
+                item = item with { Update = update };
+                return !Enum.IsDefined(update.Kind) || update is { Kind: PeerUpdateKind.SetRange, Amount: < 0 }
+                    ? ProtocolError.BadUpdate
+                    : ProtocolError.None;
+            case Fields.Scan:
+                PeerScan scan = ReadScan(ref message);
+                item = item with { Scan = scan };
+                return scan.Count == 0 || scan.Pattern.Length > KeyPattern.MaxLength
+                    ? ProtocolError.BadScan
+                    : ProtocolError.None;
+            default:
+                return ProtocolError.Malformed;
+        }
+    }
+
+    private static PeerEntryState ReadState(ref MessageReader message)
+    {
+        ulong version = message.ReadUInt64();
+        var flags = (StateFlags)message.ReadByte();
+        return new PeerEntryState(version)
+        {
+            IsRemoved = flags.HasFlag(StateFlags.Removed),
+            IsNegative = flags.HasFlag(StateFlags.Negative),
+            IsProvisional = flags.HasFlag(StateFlags.Provisional),
+            RefreshIn = message.ReadInt64(),
+            StaleIfError = message.ReadInt64(),
+        };
+    }
+
+    private static PeerScan ReadScan(ref MessageReader message)
+    {
+        ulong cursor = message.ReadUInt64();
+        int count = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
+        bool countOnly = message.ReadByte() != 0;
+        return new PeerScan(cursor, count, message.ReadBytes(message.ReadUInt16()), countOnly);
+    }
+
+    private static ProtocolError ValidateKey(PeerOperation operation, int length) => operation switch
+    {
+        PeerOperation.Clear or PeerOperation.Scan => length == 0 ? ProtocolError.None : ProtocolError.KeyTooLong,
+        // The key, a member name, is omitted when the sender only queries the slots.
+        PeerOperation.ImportSlots => ProtocolError.None,
+        PeerOperation.RemoveTag when length > PeerItem.MaxTagLength => ProtocolError.BadTag,
+        _ => length == 0 ? ProtocolError.EmptyKey : ProtocolError.None,
+    };
+
+    // Checks that an item has update or scan parameters exactly when the operation is Update or Scan, and that a
+    // replicated item has an entry state. Other operations may also carry an entry state.
+    private static ProtocolError ValidateDetail(PeerOperation operation, in PeerItem item)
+    {
+        bool hasUpdate = item.Update is not null;
+        if (hasUpdate != (operation is PeerOperation.Update)) return ProtocolError.BadUpdate;
+
+        bool hasScan = item.Scan is not null;
+        if (hasScan != (operation is PeerOperation.Scan)) return ProtocolError.BadScan;
+
+        return operation is PeerOperation.Replicate && item.State is null ? ProtocolError.NoState : ProtocolError.None;
+    }
+}

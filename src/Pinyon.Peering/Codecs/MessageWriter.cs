@@ -1,0 +1,87 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Text;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Writes the fields of a peer message in sequence into a buffer.</summary>
+/// <remarks>The message's total length is known in advance, so the buffer grows at most once.</remarks>
+internal ref struct MessageWriter
+{
+    private readonly IBufferWriter<byte> _writer;
+    private readonly Span<byte> _bytes;
+    private int _position;
+
+    /// <summary>
+    /// Reserves buffer space for a message with the given section lengths in bytes, and writes the header's length.
+    /// </summary>
+    public MessageWriter(IBufferWriter<byte> writer, int headerLength, long metadataLength, long payloadLength)
+    {
+        // Clamp an oversized length to int.MaxValue. No writer can provide that much, so the writer rejects the message
+        // with its own size error.
+        long length = sizeof(ushort) + headerLength + sizeof(uint) + metadataLength + payloadLength;
+        _writer = writer;
+        _bytes = writer.GetSpan((int)Math.Min(length, int.MaxValue));
+        Write((ushort)headerLength);
+    }
+
+    /// <summary>Returns the encoded size of a string in bytes, including its length prefix.</summary>
+    public static int SizeOf(string text) =>
+        sizeof(ushort) + (text.Length == 0 ? 0 : Encoding.UTF8.GetByteCount(text));
+
+    /// <summary>
+    /// Returns a list's elements as a span, so that large structs can be read by reference instead of being copied on
+    /// each access.
+    /// </summary>
+    /// <param name="list">The list, which is usually an array or has a single element.</param>
+    /// <param name="single">Storage for the element of a single-element list.</param>
+    public static ReadOnlySpan<T> AsSpan<T>(IReadOnlyList<T> list, ref T single)
+    {
+        if (list is T[] array) return array;
+        if (list is List<T> concreteList) return CollectionsMarshal.AsSpan(concreteList);
+        if (list.Count != 1) return list.ToArray();
+
+        single = list[0];
+        return new ReadOnlySpan<T>(ref single);
+    }
+
+    public void Write(byte value) => _bytes[_position++] = value;
+
+    public void Write(ushort value)
+    {
+        BinaryPrimitives.WriteUInt16LittleEndian(_bytes[_position..], value);
+        _position += sizeof(ushort);
+    }
+
+    public void Write(uint value)
+    {
+        BinaryPrimitives.WriteUInt32LittleEndian(_bytes[_position..], value);
+        _position += sizeof(uint);
+    }
+
+    public void Write(ulong value)
+    {
+        BinaryPrimitives.WriteUInt64LittleEndian(_bytes[_position..], value);
+        _position += sizeof(ulong);
+    }
+
+    public void Write(long value) => Write((ulong)value);
+
+    public void Write(ReadOnlySpan<byte> bytes)
+    {
+        bytes.CopyTo(_bytes[_position..]);
+        _position += bytes.Length;
+    }
+
+    /// <summary>Writes a string as UTF-8 with a 16-bit length prefix.</summary>
+    public void Write(string text)
+    {
+        int length = text.Length == 0 ? 0 : Encoding.UTF8.GetBytes(text, _bytes[(_position + sizeof(ushort))..]);
+        Write(checked((ushort)length));
+        _position += length;
+    }
+
+    /// <summary>Commits the written bytes to the underlying buffer writer.</summary>
+    public readonly void Commit() => _writer.Advance(_position);
+}

@@ -1,0 +1,33 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Provides the error message for each <see cref="ProtocolError"/>.</summary>
+internal static class ProtocolErrorMessages
+{
+    public static string Describe(ProtocolError error) => error switch
+    {
+        ProtocolError.Malformed => "The message is malformed: it is not a valid request or reply.",
+        ProtocolError.Unsupported => "The message has an operation or a field that this version does not support.",
+        ProtocolError.NoHeader => "The request has no header.",
+        ProtocolError.BadGroup => "The group's name must have 1 to 255 characters.",
+        ProtocolError.BadLeaseHolder => "The sender's name has more than 255 characters.",
+        ProtocolError.NoItems => "The request has no items.",
+        ProtocolError.TooManyItems =>
+            $"The message has more items than its operation allows, at most {RequestCodec.MaxItems}.",
+        ProtocolError.EmptyKey => "A key is empty.",
+        ProtocolError.KeyTooLong => $"A key has more than {CacheKey.MaxLength} bytes, or the operation allows no key.",
+        ProtocolError.BadDuration => "A time in milliseconds is out of range.",
+        ProtocolError.UnknownCondition => "An item has an unknown write condition.",
+        ProtocolError.TooManyTags => $"An item has more than {PeerItem.MaxTags} tags.",
+        ProtocolError.BadTag => $"A tag must have 1 to {PeerItem.MaxTagLength} bytes.",
+        ProtocolError.NoState => "A replicated item has no entry state, or an entry state has no version.",
+        ProtocolError.UnknownStatus => "A result has an unknown status.",
+        ProtocolError.BadUpdate =>
+            "Invalid update: it is missing, has an unknown kind or a negative offset, or belongs to another operation.",
+        ProtocolError.BadScan =>
+            "Invalid scan: it is missing, has a zero count or an overlong pattern, or belongs to another operation.",
+        ProtocolError.BadOwner => "A moved result does not name a valid owner.",
+        _ => "The message is valid.",
+    };
+}

@@ -1,0 +1,182 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Encodes and decodes the requests that members send to each other.</summary>
+/// <remarks>
+/// Decoding validates all network input, so that the rest of the node can trust a decoded request. Versions and clocks
+/// are the exception, because validating them requires the node's own clock. Invalid input produces a
+/// <see cref="ProtocolError"/>, never an exception.
+/// </remarks>
+internal static class RequestCodec
+{
+    // Wire format:
+    //   header    operation u8 | flags u8 | ring checksum u64 | clock u64 | not after u64 | wait ms u32
+    //             | fallback rank u8 | fields of newer versions …
+    //   metadata  group | lease holder | traceparent | number of items u32 | items …
+    //   payload   the items' values, concatenated
+    //
+    // A string is its length (u16) followed by UTF-8. Newer versions may append header fields, which older versions
+    // skip. An unknown flag is an error.
+
+    /// <summary>The maximum number of items in one message. That many items decode to about 10 MB of objects.</summary>
+    public const int MaxItems = 100_000;
+
+    /// <summary>The maximum length of a group name or member name, in characters.</summary>
+    private const int MaxNameLength = 255;
+
+    private const int RingChecksumOffset = 2;
+    private const int ClockOffset = RingChecksumOffset + sizeof(ulong);
+    private const int NotAfterOffset = ClockOffset + sizeof(ulong);
+    private const int WaitOffset = NotAfterOffset + sizeof(ulong);
+    private const int FallbackRankOffset = WaitOffset + sizeof(uint);
+    private const int HeaderLength = FallbackRankOffset + sizeof(byte);
+
+    [Flags]
+    private enum HeaderFlags : byte
+    {
+        None = 0,
+        Final = 1,
+        RequestsLease = 2,
+        All = Final | RequestsLease,
+    }
+
+    /// <summary>
+    /// Encodes a request into <paramref name="writer"/>. The bytes of a <see cref="PeerItem.Stream"/> are omitted; the
+    /// caller sends them afterwards.
+    /// </summary>
+    public static void Write(PeerRequest request, IBufferWriter<byte> writer)
+    {
+        PeerHeader header = request.Header;
+        string trace = header.TraceParent ?? "";
+        PeerItem single = default;
+        ReadOnlySpan<PeerItem> items = MessageWriter.AsSpan(request.Items, ref single);
+        long metadataLength = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.LeaseHolder)
+            + MessageWriter.SizeOf(trace) + sizeof(uint);
+        long payloadLength = 0;
+        foreach (ref readonly PeerItem item in items)
+        {
+            metadataLength += ItemCodec.SizeOf(item);
+            payloadLength += item.Value.Length;
+        }
+
+        var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength);
+        message.Write((byte)request.Operation);
+        message.Write((byte)FlagsOf(header));
+        message.Write(header.RingChecksum);
+        message.Write(header.Clock);
+        message.Write(header.NotAfter);
+        message.Write((uint)Math.Min(header.WaitMilliseconds, uint.MaxValue));
+        message.Write((byte)header.FallbackRank);
+        message.Write((uint)metadataLength);
+        message.Write(request.Group);
+        message.Write(header.LeaseHolder);
+        message.Write(trace);
+        message.Write((uint)items.Length);
+        foreach (ref readonly PeerItem item in items) ItemCodec.Write(item, ref message);
+        if (payloadLength > 0)
+        {
+            foreach (ref readonly PeerItem item in items) message.Write(item.Value.Span);
+        }
+
+        message.Commit();
+    }
+
+    /// <summary>
+    /// Returns whether the encoded request that begins with <paramref name="start"/> has an urgent operation, which
+    /// bypasses the ordinary message budget.
+    /// </summary>
+    public static bool IsUrgent(ReadOnlySpan<byte> start)
+    {
+        if (start.Length <= sizeof(ushort)) return false;
+        var operation = (PeerOperation)start[sizeof(ushort)];
+        return Enum.IsDefined(operation) && operation.IsUrgent();
+    }
+
+    /// <summary>
+    /// Decodes and validates a request received from the network. The request's keys and values are slices of
+    /// <paramref name="message"/>.
+    /// </summary>
+    public static ProtocolError Read(ReadOnlyMemory<byte> message, out PeerRequest? request) =>
+        Read(message, streamedPayload: null, out request);
+
+    /// <summary>Decodes and validates a request whose payload may still be arriving as a stream.</summary>
+    /// <param name="message">
+    /// The request's header and metadata, followed by its payload if <paramref name="streamedPayload"/> is null.
+    /// </param>
+    /// <param name="streamedPayload">The streamed payload, which must be the value of the request's only item, or null.</param>
+    /// <param name="request">The decoded request, or null if the message is invalid.</param>
+    public static ProtocolError Read(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
+    {
+        request = null;
+        Span<byte> fields = stackalloc byte[HeaderLength];
+        fields.Clear();
+        var reader = new MessageReader(message, streamedPayload, fields);
+        var operation = (PeerOperation)fields[0];
+        if (reader.IsMalformed) return ProtocolError.Malformed;
+        if (!reader.HasHeader) return ProtocolError.NoHeader;
+        if (!Enum.IsDefined(operation) || !HeaderFlags.All.HasFlag((HeaderFlags)fields[1])) return ProtocolError.Unsupported;
+
+        string group = reader.ReadName();
+        PeerHeader header = ReadHeader(fields) with { LeaseHolder = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
+        if (reader.IsMalformed) return ProtocolError.Malformed;
+        if (group.Length is 0 or > MaxNameLength) return ProtocolError.BadGroup;
+        if (header.LeaseHolder.Length > MaxNameLength) return ProtocolError.BadLeaseHolder;
+
+        ProtocolError error = ReadItems(operation, ref reader, out PeerItem[] items);
+        if (streamedPayload is not null && items.Length != 1) return ProtocolError.Malformed;
+        if (error is ProtocolError.None) request = new PeerRequest(operation, group, header, items);
+        return error;
+    }
+
+    private static HeaderFlags FlagsOf(in PeerHeader header) =>
+        (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
+        | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None);
+
+    private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
+    {
+        var flags = (HeaderFlags)fields[1];
+        return new PeerHeader(
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[RingChecksumOffset..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[ClockOffset..]),
+            IsFinal: flags.HasFlag(HeaderFlags.Final),
+            BinaryPrimitives.ReadUInt64LittleEndian(fields[NotAfterOffset..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(fields[WaitOffset..]))
+        {
+            RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
+            FallbackRank = fields[FallbackRankOffset],
+        };
+    }
+
+    private static string? ReadTrace(ref MessageReader reader)
+    {
+        string trace = reader.ReadText();
+        return trace.Length > 0 ? trace : null;
+    }
+
+    private static ProtocolError ReadItems(PeerOperation operation, ref MessageReader reader, out PeerItem[] items)
+    {
+        int maxItems = operation switch
+        {
+            PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
+            PeerOperation.RenewReadLease => 0,
+            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
+                or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,
+            _ => MaxItems,
+        };
+        items = [];
+        ProtocolError error = reader.ReadCount(maxItems, ItemCodec.MinSize, out int count);
+        if (error is not ProtocolError.None) return error;
+        if (count == 0 && operation is not (PeerOperation.Invalidate or PeerOperation.RenewReadLease)) return ProtocolError.NoItems;
+
+        items = count == 0 ? [] : new PeerItem[count];
+        for (int i = 0; i < items.Length && error is ProtocolError.None; i++)
+        {
+            error = ItemCodec.Read(operation, ref reader, out items[i]);
+        }
+
+        return error is ProtocolError.None && !reader.IsFullyRead ? ProtocolError.Malformed : error;
+    }
+}

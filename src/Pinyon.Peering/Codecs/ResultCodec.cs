@@ -1,0 +1,208 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Encodes and decodes the individual results within a reply.</summary>
+internal static class ResultCodec
+{
+    // Wire format of a result: status u8 | field mask u16 | the fields whose bits are set, in this order:
+    //
+    //   value           length u32; the bytes are in the payload
+    //   flags           u32
+    //   version         u64
+    //   time to live    ms i64
+    //   owner           name | address | weight u8                a string is: length u16 | UTF-8
+    //   hot             no data
+    //   near-cache time ms i64
+    //   entry metadata  length i64 | old version u64 | time to idle ms i64
+    //   scan page       next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
+    //   expired         no data
+
+    /// <summary>The encoded size in bytes of a result that has only a status.</summary>
+    public const int MinSize = 1 + sizeof(ushort);
+
+    private const int MetadataSize = 3 * sizeof(ulong);
+    private const int PageSize = 2 * sizeof(ulong) + sizeof(uint);
+
+    [Flags]
+    private enum Fields : ushort
+    {
+        None = 0,
+        Value = 1 << 0,
+        Flags = 1 << 1,
+        Version = 1 << 2,
+        TimeToLive = 1 << 3,
+        Owner = 1 << 4,
+        Hot = 1 << 5,
+        NearCacheTime = 1 << 6,
+        Metadata = 1 << 7,
+        Page = 1 << 8,
+        Expired = 1 << 9,
+        Details = Metadata | Page,
+        All = (Expired << 1) - 1,
+    }
+
+    /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
+    public static int SizeOf(in PeerResult result)
+    {
+        Fields fields = FieldsOf(result);
+        int size = MinSize
+            + (fields.HasFlag(Fields.Value) ? sizeof(uint) : 0)
+            + (fields.HasFlag(Fields.Flags) ? sizeof(uint) : 0)
+            + (fields.HasFlag(Fields.Version) ? sizeof(ulong) : 0)
+            + (fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0)
+            + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
+            + (fields.HasFlag(Fields.Metadata) ? MetadataSize : 0);
+        if (result.Owner is { } owner)
+        {
+            size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString()) + 1;
+        }
+
+        if (result.Page is { } page)
+        {
+            size += PageSize + page.Keys.Sum(static key => sizeof(ushort) + key.Length);
+        }
+
+        return size;
+    }
+
+    public static void Write(in PeerResult result, ref MessageWriter message)
+    {
+        Fields fields = FieldsOf(result);
+        message.Write((byte)result.Status);
+        message.Write((ushort)fields);
+        if (fields.HasFlag(Fields.Value)) message.Write((uint)result.Length);
+        if (fields.HasFlag(Fields.Flags)) message.Write(result.Flags);
+        if (fields.HasFlag(Fields.Version)) message.Write(result.Version);
+        if (fields.HasFlag(Fields.TimeToLive)) message.Write(result.TimeToLive);
+        if (result.Owner is { } owner)
+        {
+            message.Write(owner.Name);
+            message.Write(owner.Address.ToString());
+            message.Write((byte)owner.Weight);
+        }
+
+        if (fields.HasFlag(Fields.NearCacheTime)) message.Write(result.NearCacheMilliseconds);
+        if (result.Metadata is { } metadata)
+        {
+            message.Write(metadata.Length);
+            message.Write(metadata.OldVersion);
+            message.Write(metadata.TimeToIdle);
+        }
+
+        if (result.Page is { } page) Write(page, ref message);
+    }
+
+    /// <summary>Decodes and validates one result. Returns <see cref="ProtocolError.None"/> on success.</summary>
+    public static ProtocolError Read(ref MessageReader message, out PeerResult result)
+    {
+        result = default;
+        var status = (PeerStatus)message.ReadByte();
+        var fields = (Fields)message.ReadUInt16();
+        if (message.IsMalformed) return ProtocolError.Malformed;
+        if (!Enum.IsDefined(status)) return ProtocolError.UnknownStatus;
+        if (!Fields.All.HasFlag(fields)) return ProtocolError.Unsupported;
+
+        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
+        ValueStream? stream = null;
+        result = new PeerResult(
+            status,
+            fields.HasFlag(Fields.Value) ? message.ReadValue(out stream) : default,
+            fields.HasFlag(Fields.Flags) ? message.ReadUInt32() : 0,
+            fields.HasFlag(Fields.Version) ? message.ReadUInt64() : 0,
+            fields.HasFlag(Fields.TimeToLive) ? message.ReadInt64() : 0,
+            fields.HasFlag(Fields.Owner) ? ReadOwner(ref message) : null)
+        {
+            Stream = stream,
+            IsExpired = fields.HasFlag(Fields.Expired),
+            IsHot = fields.HasFlag(Fields.Hot),
+            NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
+        };
+        ProtocolError error = ReadDetail(fields, ref message, ref result);
+        if (message.IsMalformed) return ProtocolError.Malformed;
+        if (error is not ProtocolError.None) return error;
+        if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
+
+        bool hasOwner = result.Owner is not null;
+        bool isRedirect = status is PeerStatus.Moved;
+        return hasOwner == isRedirect && hasOwner == fields.HasFlag(Fields.Owner)
+            ? ProtocolError.None
+            : ProtocolError.BadOwner;
+    }
+
+    private static Fields FieldsOf(in PeerResult result) =>
+        (result.Length == 0 ? Fields.None : Fields.Value)
+        | (result.Flags == 0 ? Fields.None : Fields.Flags)
+        | (result.Version == 0 ? Fields.None : Fields.Version)
+        | (result.TimeToLive == 0 ? Fields.None : Fields.TimeToLive)
+        | (result.Owner is null ? Fields.None : Fields.Owner)
+        | (result.IsHot ? Fields.Hot : Fields.None)
+        | (result.IsExpired ? Fields.Expired : Fields.None)
+        | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
+        | (result.Metadata is null ? Fields.None : Fields.Metadata)
+        | (result.Page is null ? Fields.None : Fields.Page);
+
+    private static void Write(PeerScanPage page, ref MessageWriter message)
+    {
+        message.Write(page.NextCursor);
+        message.Write(page.Count);
+        message.Write((uint)page.Keys.Count);
+        foreach (ReadOnlyMemory<byte> key in page.Keys)
+        {
+            message.Write((ushort)key.Length);
+            message.Write(key.Span);
+        }
+    }
+
+    private static Member? ReadOwner(ref MessageReader message)
+    {
+        string name = message.ReadName();
+        string address = message.ReadName();
+        int weight = message.ReadByte();
+        bool isValid = weight is >= 1 and <= Member.MaxWeight
+            && Member.IsValidName(name)
+            && HostPort.TryParse(address, out _);
+        return isValid ? new Member(name, address, weight) : null;
+    }
+
+    private static ProtocolError ReadDetail(Fields fields, ref MessageReader message, ref PeerResult result)
+    {
+        switch (fields & Fields.Details)
+        {
+            case Fields.None:
+                return ProtocolError.None;
+            case Fields.Metadata:
+                var metadata = new PeerEntryMetadata(message.ReadInt64(), message.ReadUInt64(), message.ReadInt64());
+                result = result with { Metadata = metadata };
+                return (metadata.Length | metadata.TimeToIdle) < 0 ? ProtocolError.BadDuration : ProtocolError.None;
+            case Fields.Page:
+                ProtocolError error = ReadPage(ref message, out PeerScanPage? page);
+                result = result with { Page = page };
+                return error;
+            default:
+                return ProtocolError.Malformed;
+        }
+    }
+
+    private static ProtocolError ReadPage(ref MessageReader message, out PeerScanPage? page)
+    {
+        page = null;
+        ulong nextCursor = message.ReadUInt64();
+        long count = message.ReadInt64();
+        // Bound the count even when no keys follow, because callers sum the counts.
+        if (count is < 0 or > int.MaxValue) return ProtocolError.TooManyItems;
+
+        ProtocolError error = message.ReadCount(RequestCodec.MaxItems, sizeof(ushort) + 1, out int length);
+        if (error is not ProtocolError.None) return error;
+
+        var keys = length == 0 ? [] : new ReadOnlyMemory<byte>[length];
+        for (int i = 0; i < keys.Length; i++)
+        {
+            keys[i] = message.ReadBytes(message.ReadUInt16());
+            if (keys[i].IsEmpty) return ProtocolError.EmptyKey;
+        }
+
+        page = new PeerScanPage(nextCursor, count, keys);
+        return ProtocolError.None;
+    }
+}

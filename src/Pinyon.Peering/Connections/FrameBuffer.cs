@@ -1,0 +1,113 @@
+using System.Buffers;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>A growable buffer of encoded frames that are waiting to be written to a peer connection.</summary>
+internal sealed class FrameBuffer : IBufferWriter<byte>
+{
+    // Frames are stored in a list of blocks, and no frame spans two blocks. A single growing array would instead leave
+    // its discarded copies to the garbage collector, doubling the memory used for a slow reader. The first block is
+    // permanent, and the others are rented from the array pool.
+
+    private const int FirstBlockSize = 16 << 10;
+    private const int BlockSize = 64 << 10;
+
+    private readonly byte[] _firstBlock = new byte[FirstBlockSize];
+    private readonly List<ArraySegment<byte>> _fullBlocks = [];
+    private byte[] _currentBlock;
+    private int _frameStart; // The offset of the frame that is being added.
+    private int _end;
+
+    public FrameBuffer() => _currentBlock = _firstBlock;
+
+    /// <summary>The total size of all buffered frames, in bytes.</summary>
+    public int Length { get; private set; }
+
+    public int BlockCount => _fullBlocks.Count + 1;
+
+    /// <summary>Gets the bytes that have been written to the block with the given index.</summary>
+    public ReadOnlyMemory<byte> this[int block] => block < _fullBlocks.Count ? _fullBlocks[block] : _currentBlock.AsMemory(0, _end);
+
+    /// <summary>Encodes a message and appends it as one frame.</summary>
+    /// <param name="requestId">The ID of the request that the frame belongs to.</param>
+    /// <param name="type">The frame's type.</param>
+    /// <param name="message">The message to encode.</param>
+    /// <param name="encode">The function that encodes the message.</param>
+    /// <param name="maxLength">The maximum encoded length of the message, in bytes.</param>
+    /// <returns>
+    /// False if the message is too long. Nothing is appended in that case, or if <paramref name="encode"/> throws.
+    /// </returns>
+    public bool TryAdd<T>(uint requestId, FrameType type, T message, Action<T, IBufferWriter<byte>> encode, int maxLength)
+    {
+        _frameStart = _end;
+        bool isAdded = false;
+        try
+        {
+            EnsureCapacity(FrameHeader.HeaderLength);
+            _end += FrameHeader.HeaderLength;
+            encode(message, this);
+            int length = _end - _frameStart - FrameHeader.HeaderLength;
+            if (length <= maxLength)
+            {
+                new FrameHeader((uint)length, requestId, type).Write(_currentBlock.AsSpan(_frameStart));
+                isAdded = true;
+            }
+        }
+        finally
+        {
+            if (isAdded) Length += _end - _frameStart;
+            else _end = _frameStart;
+        }
+
+        return isAdded;
+    }
+
+    /// <summary>
+    /// Removes all frames and returns the rented blocks to the pool. Called after the frames have been sent.
+    /// </summary>
+    public void Clear()
+    {
+        foreach (ArraySegment<byte> block in _fullBlocks) Return(block.Array!);
+        _fullBlocks.Clear();
+        Return(_currentBlock);
+        _currentBlock = _firstBlock;
+        _frameStart = 0;
+        _end = 0;
+        Length = 0;
+    }
+
+    public void Advance(int count) => _end += count;
+
+    public Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        EnsureCapacity(Math.Max(sizeHint, 1));
+        return _currentBlock.AsMemory(_end);
+    }
+
+    public Span<byte> GetSpan(int sizeHint = 0)
+    {
+        EnsureCapacity(Math.Max(sizeHint, 1));
+        return _currentBlock.AsSpan(_end);
+    }
+
+    // Ensures that count more bytes can be written. If the current block is too small, the partly written frame is
+    // moved to a new block.
+    private void EnsureCapacity(int count)
+    {
+        if (_currentBlock.Length - _end >= count) return;
+        int partialLength = _end - _frameStart;
+        long needed = Math.Max(BlockSize, Math.Max(2L * partialLength, (long)partialLength + count));
+        byte[] next = ArrayPool<byte>.Shared.Rent((int)Math.Min(needed, Array.MaxLength));
+        _currentBlock.AsSpan(_frameStart, partialLength).CopyTo(next);
+        if (_frameStart > 0) _fullBlocks.Add(new ArraySegment<byte>(_currentBlock, 0, _frameStart));
+        else Return(_currentBlock);
+        _currentBlock = next;
+        _frameStart = 0;
+        _end = partialLength;
+    }
+
+    private void Return(byte[] block)
+    {
+        if (block != _firstBlock) ArrayPool<byte>.Shared.Return(block);
+    }
+}

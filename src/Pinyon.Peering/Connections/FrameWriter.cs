@@ -1,0 +1,208 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>
+/// Writes frames from many threads to one peer connection, batching them into few socket writes without ever waiting
+/// for a batch to fill.
+/// </summary>
+/// <remarks>
+/// A thread that finds the writer idle sends its frame immediately. Frames that are added during a write are sent
+/// together in the next write. A thread that is about to add several frames can batch them with a
+/// <see cref="WriteCoalescer"/>.
+/// </remarks>
+/// <param name="onError">
+/// Called once if a write fails. The exception is a <see cref="TimeoutException"/> if the other side has stopped
+/// reading.
+/// </param>
+/// <param name="time">The clock for the write timeout.</param>
+internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
+{
+    /// <summary>
+    /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side stops
+    /// reading.
+    /// </summary>
+    public static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// The maximum number of bytes in one socket write, so that the write timeout measures progress rather than total
+    /// size.
+    /// </summary>
+    private const int MaxWriteBytes = 64 << 10;
+
+    /// <summary>
+    /// The number of coalesced frames at which the writer sends without waiting for a flush. One socket write costs
+    /// about as much as processing ten frames.
+    /// </summary>
+    private const int MaxCoalescedFrames = 12;
+
+    private readonly Lock _lock = new();
+    private FrameBuffer _queued = new();
+    private FrameBuffer _sending = new();
+    private Stream? _stream;
+    private int _coalescingThreadId;
+    private int _coalescedFrames;
+
+    // Starts as true, so that frames are only queued until the connection is opened.
+    private bool _isSending = true;
+
+    /// <summary>The number of bytes that are queued behind the write in progress.</summary>
+    public int QueuedBytes => Volatile.Read(ref _queued).Length;
+
+    /// <summary>The total size in bytes of the buffered frames, including the write in progress.</summary>
+    public long BufferedBytes => (long)QueuedBytes + Volatile.Read(ref _sending).Length;
+
+    /// <summary>
+    /// Starts sending on <paramref name="stream"/>: first the hello and the watermarks, then the frames that are
+    /// already queued.
+    /// </summary>
+    /// <param name="stream">The connection.</param>
+    /// <param name="hello">This side's encoded hello message, or empty if it has already been sent.</param>
+    /// <param name="watermarks">This node's invalidation watermarks.</param>
+    public void Open(Stream stream, ReadOnlySpan<byte> hello, IEnumerable<GroupWatermarks> watermarks)
+    {
+        _stream = stream;
+        var first = new FrameBuffer();
+        first.Write(hello);
+        foreach (GroupWatermarks group in watermarks)
+        {
+            first.TryAdd(0, FrameType.Watermarks, group, WatermarksCodec.Write, FrameHeader.MaxMessageLength);
+        }
+
+        _ = SendAsync(first);
+    }
+
+    /// <summary>
+    /// Queues one frame for each group's invalidation watermarks, so that the other side receives them before any later
+    /// frame.
+    /// </summary>
+    public void Add(IEnumerable<GroupWatermarks> watermarks)
+    {
+        foreach (GroupWatermarks group in watermarks) TryAdd(0, FrameType.Watermarks, group, WatermarksCodec.Write);
+    }
+
+    /// <summary>Queues a frame that has only a header, such as a ping.</summary>
+    public void Add(uint requestId, FrameType type) => TryAdd(requestId, type, 0, static (_, _) => { });
+
+    /// <inheritdoc cref="FrameBuffer.TryAdd"/>
+    public bool TryAdd<T>(
+        uint requestId,
+        FrameType type,
+        T message,
+        Action<T, IBufferWriter<byte>> encode,
+        int maxLength = FrameHeader.MaxMessageLength)
+    {
+        lock (_lock)
+        {
+            if (!_queued.TryAdd(requestId, type, message, encode, maxLength))
+            {
+                return false;
+            }
+
+            if (_isSending || ShouldCoalesceLocked())
+            {
+                return true;
+            }
+
+            _isSending = true;
+        }
+
+        _ = SendAsync(SwapBuffers());
+        return true;
+    }
+
+    /// <summary>
+    /// Starts sending the frames that write coalescing has delayed, unless a write is already in progress.
+    /// </summary>
+    public void Flush()
+    {
+        lock (_lock)
+        {
+            _coalescingThreadId = 0;
+            if (_isSending || _queued.Length == 0)
+            {
+                return;
+            }
+
+            _isSending = true;
+        }
+
+        _ = SendAsync(SwapBuffers());
+    }
+
+    /// <summary>
+    /// Coalesces the frames that the current thread adds into one socket write, by queuing the flush on
+    /// <paramref name="scheduler"/>.
+    /// </summary>
+    /// <param name="scheduler">
+    /// The current thread's scheduler. If this thread blocks, another of the scheduler's threads flushes.
+    /// </param>
+    public void CoalesceUntilNextTask(TaskScheduler scheduler)
+    {
+        lock (_lock)
+        {
+            if (_isSending || _coalescingThreadId != 0) return;
+            _coalescingThreadId = Environment.CurrentManagedThreadId;
+        }
+
+        // HideScheduler prevents the continuations of the socket write from being queued on that scheduler too.
+        new Task(static writer => ((FrameWriter)writer!).Flush(), this, TaskCreationOptions.HideScheduler)
+            .Start(scheduler);
+    }
+
+    // Returns whether the frame that was just added should be delayed for write coalescing. The number of delayed
+    // frames is limited, so that the other side can start processing while this thread adds more.
+    private bool ShouldCoalesceLocked() =>
+        ++_coalescedFrames < MaxCoalescedFrames && (WriteCoalescer.TryDeferFlush(this) || Environment.CurrentManagedThreadId == _coalescingThreadId);
+
+    private async Task SendAsync(FrameBuffer? buffer)
+    {
+        try
+        {
+            for (; buffer is not null; buffer = SwapBuffers())
+            {
+                for (int i = 0; i < buffer.BlockCount; i++)
+                {
+                    ReadOnlyMemory<byte> block = buffer[i];
+                    for (int offset = 0; offset < block.Length; offset += MaxWriteBytes) await WriteWithTimeoutAsync(block[offset..]);
+                }
+
+                buffer.Clear();
+            }
+        }
+        catch (Exception exception)
+        {
+            // The writer stays in the sending state, so later frames are never sent. Their requests fail when the
+            // connection closes.
+            onError(exception);
+        }
+    }
+
+    /// <summary>
+    /// Writes up to <see cref="MaxWriteBytes"/> bytes from the start of <paramref name="bytes"/>. Starts a timeout only if the
+    /// write does not complete synchronously.
+    /// </summary>
+    private ValueTask WriteWithTimeoutAsync(ReadOnlyMemory<byte> bytes)
+    {
+        ValueTask write = _stream!.WriteAsync(bytes[..Math.Min(bytes.Length, MaxWriteBytes)]);
+        return write.IsCompleted ? write : new ValueTask(write.AsTask().WaitAsync(WriteTimeout, time));
+    }
+
+    private FrameBuffer? SwapBuffers()
+    {
+        lock (_lock)
+        {
+            _coalescedFrames = 0;
+            _isSending = _queued.Length > 0;
+            if (!_isSending)
+            {
+                return null;
+            }
+
+            (_queued, _sending) = (_sending, _queued);
+            return _sending;
+        }
+    }
+}

@@ -1,0 +1,89 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>Detects an unresponsive member whose TCP connection is still open, by sending keep-alive pings.</summary>
+/// <remarks>
+/// If requests are pending and nothing has been received for half of <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is
+/// sent. If nothing is then received within the full timeout, the connection is closed.
+/// </remarks>
+internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnectionOptions options)
+{
+    private const int AwaitingNothing = 0;
+    private const int AwaitingHello = 1;
+    private const int AwaitingPong = 2;
+
+    private readonly TimeProvider _time = options.Time;
+    private readonly TimeSpan _responseTimeout = options.KeepAliveTimeout;
+    private readonly TimeSpan _pingDelay = options.KeepAliveTimeout / 2;
+    private ITimer? _timer;
+    private long _lastReceived;
+    private long _timerSetAt;
+    private TimeSpan _timerDelay;
+    private int _state;
+    private volatile bool _isStopped;
+
+    /// <summary>Starts the keep-alive timer. Does nothing if the keep-alive timeout is infinite.</summary>
+    public void Start()
+    {
+        if (_responseTimeout == Timeout.InfiniteTimeSpan) return;
+        _timer = _time.CreateTimer(
+            static monitor => ((KeepAliveMonitor)monitor!).Check(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        OnDataReceived();
+        CheckAfter(_pingDelay);
+        if (_isStopped) _timer.Dispose();
+    }
+
+    /// <summary>Records that data has been received from the member, which resets the keep-alive timeout.</summary>
+    public void OnDataReceived()
+    {
+        Volatile.Write(ref _lastReceived, _time.GetTimestamp());
+        Volatile.Write(ref _state, AwaitingNothing);
+    }
+
+    public void Stop()
+    {
+        _isStopped = true;
+        _timer?.Dispose();
+    }
+
+    private void CheckAfter(TimeSpan delay)
+    {
+        _timerSetAt = _time.GetTimestamp();
+        _timerDelay = delay;
+        _timer!.Change(delay, Timeout.InfiniteTimeSpan);
+    }
+
+    private void Check()
+    {
+        // A timer that fires much too late means that this process was paused. The response may then have arrived
+        // without being read yet, so the member is not blamed.
+        bool wasPaused = _time.GetElapsedTime(_timerSetAt) - _timerDelay > _responseTimeout / 2;
+        int state = Volatile.Read(ref _state);
+        TimeSpan idleTime = _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
+        if (state == AwaitingNothing && idleTime < _pingDelay)
+        {
+            // Add a millisecond, because timers may round down.
+            CheckAfter(_pingDelay - idleTime + TimeSpan.FromMilliseconds(1));
+            return;
+        }
+
+        int next = AwaitingNothing;
+        if (connection.HasPendingRequests)
+        {
+            next = connection.Version == 0 ? AwaitingHello : AwaitingPong;
+        }
+
+        if (next != AwaitingNothing && next == state && !wasPaused)
+        {
+            string expected = next == AwaitingHello ? "the hello" : "a ping";
+            string reason = $"it did not answer {expected} within {_responseTimeout.TotalSeconds:0.###} s";
+            connection.Close(PeerFailure.Unreachable, reason, new TimeoutException(reason));
+            return;
+        }
+
+        Volatile.Write(ref _state, next);
+        if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
+        CheckAfter(next == AwaitingNothing ? _pingDelay : _responseTimeout);
+    }
+}

@@ -1,0 +1,14 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>Log messages of the server side of peer connections.</summary>
+internal static partial class PeerConnectionLog
+{
+    [LoggerMessage(1, LogLevel.Warning, "Closed a peer connection: {Reason}")]
+    public static partial void ConnectionClosed(ILogger logger, string reason);
+
+    [LoggerMessage(4, LogLevel.Error, "This node failed to handle a {Operation} request from another member.")]
+    public static partial void HandlerFailed(ILogger logger, PeerOperation operation, Exception exception);
+}

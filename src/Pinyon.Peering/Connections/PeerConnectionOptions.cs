@@ -1,0 +1,23 @@
+namespace Pinyon.Peering.Connections;
+
+/// <summary>The timeouts, limits and credentials of a node's outgoing peer connections.</summary>
+internal sealed record PeerConnectionOptions
+{
+    /// <summary>The timeout for establishing a connection.</summary>
+    public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// How long to wait for the response to a keep-alive ping. A connection with pending requests is pinged after being
+    /// idle for half this time, so an unresponsive member is detected after 1.5 times this value.
+    /// </summary>
+    public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>The maximum size of an accepted reply, in bytes.</summary>
+    public int MaxMessageBytes { get; init; } = int.MaxValue;
+
+    /// <summary>The credentials for mutual TLS, or null for unauthenticated, unencrypted connections.</summary>
+    public PeerIdentity? Identity { get; init; }
+
+    /// <summary>The clock for request deadlines and keep-alive timers.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+}

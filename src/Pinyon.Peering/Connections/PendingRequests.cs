@@ -1,0 +1,194 @@
+using System.Diagnostics.CodeAnalysis;
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>
+/// Tracks the requests on one peer connection that are waiting for a reply, by request ID, and fails them when their
+/// deadlines pass.
+/// </summary>
+/// <param name="createTimeoutException">Creates the exception for a request that has timed out.</param>
+/// <param name="observer">Notified when a request completes, before its caller resumes.</param>
+/// <param name="time">The clock for the deadlines.</param>
+internal sealed class PendingRequests(Func<Exception> createTimeoutException, IPeerObserver? observer, TimeProvider time)
+{
+    // A single timer enforces all deadlines: it is set to the earliest deadline, and scans all pending requests when it
+    // fires. Timeouts are seconds while replies take microseconds, so a scan happens once in many thousands of
+    // requests, which is cheaper than a timer for each request.
+
+    /// <summary>
+    /// The maximum number of pending requests on one connection. Each uses about 300 bytes, excluding its frame and the
+    /// caller's state.
+    /// </summary>
+    public const int MaxCount = 65_536;
+
+    private const int MaxPooled = 1024;
+
+    /// <summary>
+    /// The minimum interval between two scans for timed-out requests, however many different deadlines there are.
+    /// </summary>
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<uint, PendingRequest> _pending = [];
+    private readonly Stack<PendingRequest> _pool = [];
+    private ITimer? _timer;
+    private long _sweepAt = long.MaxValue;
+    private uint _lastId;
+    private bool _isClosed;
+
+    public IPeerObserver? Observer { get; } = observer;
+
+    /// <summary>
+    /// Called with the request ID when a caller cancels a request that waits for a load, so that the server can be told
+    /// to stop waiting too.
+    /// </summary>
+    public Action<uint>? OnLoadCancelled { get; init; }
+
+    public bool IsEmpty
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _pending.Count == 0;
+            }
+        }
+    }
+
+    /// <summary>Registers a pending request, assigns its ID and starts its timeout.</summary>
+    /// <returns>False if <see cref="MaxCount"/> requests are already pending or the connection has closed.</returns>
+    public bool TryAdd(PeerRequest request, TimeSpan timeout, [NotNullWhen(true)] out PendingRequest? pending)
+    {
+        long now = time.GetTimestamp();
+        lock (_lock)
+        {
+            if (_isClosed || _pending.Count >= MaxCount)
+            {
+                pending = null;
+                return false;
+            }
+
+            pending = _pool.TryPop(out PendingRequest? pooled) ? pooled : new PendingRequest(this);
+            pending.Request = request;
+            pending.DueTimestamp = now + ToTimestampTicks(timeout);
+
+            // Find an unused request ID. Zero is reserved for pings, and IDs wrap around after 2^32 requests.
+            while (++_lastId == 0 || !_pending.TryAdd(_lastId, pending))
+            {
+            }
+
+            pending.Id = _lastId;
+            ScheduleSweepLocked(pending.DueTimestamp, now);
+            return true;
+        }
+    }
+
+    /// <summary>Returns the time left until a request's deadline, or zero if the deadline has passed.</summary>
+    public TimeSpan GetRemainingTime(PendingRequest pending)
+    {
+        TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
+        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+    }
+
+    /// <summary>
+    /// Removes and returns the request with the given ID when its reply arrives, so that it can no longer time out.
+    /// Returns null if the request has already completed.
+    /// </summary>
+    public PendingRequest? Remove(uint id)
+    {
+        lock (_lock)
+        {
+            return _pending.Remove(id, out PendingRequest? pending) ? pending : null;
+        }
+    }
+
+    /// <summary>Removes a pending request and fails it with the given exception.</summary>
+    /// <returns>False if the request has already completed.</returns>
+    public bool TryFail(PendingRequest pending, Exception exception)
+    {
+        lock (_lock)
+        {
+            if (!_pending.Remove(pending.Id))
+            {
+                return false;
+            }
+        }
+
+        pending.FailOnThreadPool(exception);
+        return true;
+    }
+
+    /// <summary>Fails all pending requests with the given exception, and rejects further requests.</summary>
+    public void Close(Exception exception)
+    {
+        PendingRequest[] remaining;
+        lock (_lock)
+        {
+            _isClosed = true;
+            remaining = [.. _pending.Values];
+            _pending.Clear();
+            _timer?.Dispose();
+        }
+
+        foreach (PendingRequest pending in remaining)
+        {
+            pending.FailOnThreadPool(exception);
+        }
+    }
+
+    internal void ReturnToPool(PendingRequest pending)
+    {
+        lock (_lock)
+        {
+            if (_pool.Count < MaxPooled)
+            {
+                _pool.Push(pending);
+            }
+        }
+    }
+
+    private long ToTimestampTicks(TimeSpan span) => (long)(span.TotalSeconds * time.TimestampFrequency);
+
+    private void ScheduleSweepLocked(long dueTimestamp, long now)
+    {
+        if (dueTimestamp >= _sweepAt || _isClosed)
+        {
+            return;
+        }
+
+        _sweepAt = dueTimestamp;
+        _timer ??= time.CreateTimer(
+            static state => ((PendingRequests)state!).Sweep(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        double milliseconds = Math.Ceiling(time.GetElapsedTime(now, dueTimestamp).TotalMilliseconds);
+        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, milliseconds)), Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>Fails all requests whose deadline has passed, and schedules the next scan.</summary>
+    private void Sweep()
+    {
+        List<PendingRequest> overdue = [];
+        lock (_lock)
+        {
+            long now = time.GetTimestamp();
+            long next = long.MaxValue;
+            foreach (PendingRequest pending in _pending.Values)
+            {
+                if (pending.DueTimestamp <= now)
+                {
+                    overdue.Add(pending);
+                }
+                else
+                {
+                    next = Math.Min(next, pending.DueTimestamp);
+                }
+            }
+
+            overdue.ForEach(pending => _pending.Remove(pending.Id));
+            _sweepAt = long.MaxValue;
+            ScheduleSweepLocked(next == long.MaxValue ? next : Math.Max(next, now + ToTimestampTicks(SweepInterval)), now);
+        }
+
+        overdue.ForEach(pending => pending.FailOnThreadPool(createTimeoutException()));
+    }
+}

@@ -1,0 +1,49 @@
+namespace Pinyon.Peering.Connections.Serving;
+
+/// <summary>
+/// Limits the total memory that incoming peer connections use for partly received frames and unsent replies.
+/// </summary>
+/// <remarks>
+/// When the limit is exceeded, the connection that uses the most memory is closed. A well-behaved member's connection
+/// uses very little.
+/// </remarks>
+internal sealed class ConnectionMemoryLimiter
+{
+    /// <summary>The maximum number of bytes that all incoming peer connections may buffer together.</summary>
+    public const long MaxBytes = 64 << 20;
+
+    /// <summary>
+    /// The minimum change in bytes that a connection reports. Ignoring smaller changes means that few messages need the
+    /// lock.
+    /// </summary>
+    public const int MinReportedChange = 64 << 10;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ServerConnection, long> _usage = [];
+    private long _total;
+
+    /// <summary>The number of bytes that all incoming peer connections currently buffer.</summary>
+    public long Bytes
+    {
+        get
+        {
+            lock (_lock) return _total;
+        }
+    }
+
+    /// <summary>Records how many bytes a connection currently buffers.</summary>
+    /// <returns>
+    /// The connection with the largest usage, which the caller must close, if the total exceeds the limit; otherwise
+    /// null.
+    /// </returns>
+    public ServerConnection? Report(ServerConnection connection, long bytes)
+    {
+        lock (_lock)
+        {
+            _usage.Remove(connection, out long before);
+            _total += bytes - before;
+            if (bytes > 0) _usage.Add(connection, bytes);
+            return _total > MaxBytes ? _usage.MaxBy(static each => each.Value).Key : null;
+        }
+    }
+}

@@ -1,0 +1,28 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Connections.Serving;
+
+/// <summary>The services and counters that all incoming connections of one peer port share.</summary>
+/// <param name="Handler">Executes the requests.</param>
+/// <param name="DeferredReplies">Stores replies that are too large for a peer connection until they are fetched.</param>
+/// <param name="Logger">Receives log messages about closed connections and failed requests.</param>
+/// <param name="Time">The clock for all timeouts.</param>
+internal sealed record PeerPortContext(IPeerHandler Handler, DeferredReplyStore DeferredReplies, ILogger Logger, TimeProvider Time)
+{
+    /// <summary>
+    /// Handles incoming gossip messages, or null if the node does not use gossip. The message's memory is valid only
+    /// during the call.
+    /// </summary>
+    public Action<ReadOnlyMemory<byte>>? Gossip { get; init; }
+
+    /// <summary>Tracks and limits the memory that all incoming peer connections use for buffers.</summary>
+    public ConnectionMemoryLimiter Memory { get; } = new();
+
+    /// <inheritdoc cref="PeerPortStatistics.Closed"/>
+    public StripedCounter Closed { get; } = new();
+
+    /// <inheritdoc cref="PeerPortStatistics.Refused"/>
+    public StripedCounter Refused { get; } = new();
+}

@@ -1,0 +1,391 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Connections.Serving;
+
+/// <summary>
+/// The server side of the protocol on one peer connection: performs the handshake, decodes requests and sends replies.
+/// A driver reads the socket and calls <see cref="Receive"/>.
+/// </summary>
+/// <remarks>
+/// Most requests complete synchronously on the reading thread. The others are answered when they complete, without
+/// delaying later requests. The reading thread never blocks: a request that exceeds a limit is rejected.
+/// </remarks>
+internal sealed class ServerConnection : IDisposable
+{
+    /// <summary>
+    /// The number of queued reply bytes above which the client counts as slow. Only replies of up to
+    /// <see cref="MaxSmallReplyLength"/> bytes are then sent directly, and larger ones are deferred.
+    /// </summary>
+    /// <remarks>
+    /// Such a reply has at most 64 bytes with its header, and a client has at most 65,536 pending requests. Only a
+    /// client that ignores that limit can reach twice this size, which closes its connection.
+    /// </remarks>
+    public const int MaxUnreadBytes = 4 << 20;
+
+    /// <summary>How long the server waits for the client's hello message before it closes the connection.</summary>
+    public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// The maximum length in bytes of a reply that is sent directly to a slow client. It is enough for a rejection, or
+    /// to acknowledge a write or an invalidation.
+    /// </summary>
+    private const int MaxSmallReplyLength = 64 - FrameHeader.HeaderLength;
+
+    /// <summary>How long a reply may wait for the message budget if the request does not specify a wait time.</summary>
+    private static readonly TimeSpan DefaultBudgetTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly PeerPortContext _context;
+    private readonly Stream _stream;
+    private readonly ITimer _handshakeTimer;
+    private readonly FrameReader _reader = new();
+    private readonly FrameWriter _writer;
+    private readonly WriteCoalescer _coalescer = new();
+    private readonly PeerRequestLimiter _requestLimiter = new();
+    // Identifies this connection to deferred replies, which can outlive it and must not keep its buffers alive.
+    private readonly object _connectionKey = new();
+    private readonly ConcurrentDictionary<uint, CancellationTokenSource> _pendingLoads = [];
+    private readonly CancellationTokenSource _closing = new();
+    private CancellationTokenSource? _spareCancellation;
+    private long _reportedBytes;
+    private int _isClosed;
+
+    /// <summary>Creates the protocol state for an accepted connection, and starts the handshake timeout.</summary>
+    /// <param name="context">The services that all connections of the peer port share.</param>
+    /// <param name="stream">The connection's stream, which is disposed with this object.</param>
+    public ServerConnection(PeerPortContext context, Stream stream)
+    {
+        _context = context;
+        _stream = stream;
+        _writer = new FrameWriter(OnWriteFailed, context.Time);
+        _handshakeTimer = context.Time.CreateTimer(
+            static connection =>
+                ((ServerConnection)connection!).Reject($"The client's hello took more than {HandshakeTimeout.TotalSeconds} s."),
+            this,
+            HandshakeTimeout,
+            Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>The negotiated protocol version, or zero until the client's hello has arrived.</summary>
+    public int Version { get; private set; }
+
+    /// <summary>
+    /// The buffer into which the driver must receive the next bytes from the connection. Never empty.
+    /// </summary>
+    public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
+
+    /// <summary>
+    /// Processes <paramref name="count"/> bytes that the driver has received into <see cref="ReceiveBuffer"/>, and handles each
+    /// complete request.
+    /// </summary>
+    /// <returns>False if the connection has closed.</returns>
+    public bool Receive(int count)
+    {
+        _reader.Advance(count);
+        if (count == 0)
+        {
+            Dispose();
+        }
+        else if (Version > 0 || TryCompleteHandshake())
+        {
+            FrameReadStatus read = ProcessFrames();
+            if (Volatile.Read(ref _isClosed) != 0) return false;
+            if (read is FrameReadStatus.Invalid) Close("The client sent a frame that exceeds the maximum size.");
+            ReportMemoryUsage();
+        }
+
+        return Volatile.Read(ref _isClosed) == 0;
+    }
+
+    /// <summary>Closes the connection and cancels its in-progress requests.</summary>
+    public void Dispose()
+    {
+        if (Interlocked.Exchange(ref _isClosed, 1) == 0)
+        {
+            _handshakeTimer.Dispose();
+            _context.Memory.Report(this, 0);
+            _closing.Cancel();
+            _stream.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Releases the receive buffer. Only the reading thread may call this method, after its last read.
+    /// </summary>
+    public void ReleaseBuffer() => _reader.Release();
+
+    private bool TryCompleteHandshake()
+    {
+        FrameReadStatus read = _reader.ReadHello(out HelloMessage? hello);
+        if (read is FrameReadStatus.Invalid) Close("The client does not speak the peer protocol.");
+        if (read is not FrameReadStatus.Complete) return false;
+
+        PeerHello self = _context.Handler.Hello;
+        if (HelloMessage.NegotiateVersion(self, hello!.Peer) is { } version)
+        {
+            _handshakeTimer.Dispose();
+            Version = version;
+            _writer.Open(_stream, new HelloMessage(self).ToBytes(), _context.Handler.Watermarks);
+            return true;
+        }
+
+        Reject($"The client speaks versions {hello.Peer.MinVersion} to {hello.Peer.MaxVersion} of the protocol, "
+            + $"the server {self.MinVersion} to {self.MaxVersion}.");
+        return false;
+    }
+
+    private FrameReadStatus ProcessFrames()
+    {
+        _coalescer.Begin();
+        try
+        {
+            while (true)
+            {
+                FrameReadStatus read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message);
+                if (read is not FrameReadStatus.Complete || Volatile.Read(ref _isClosed) != 0) return read;
+                ProcessFrame(frame, message);
+            }
+        }
+        finally
+        {
+            _coalescer.Flush();
+        }
+    }
+
+    private void ProcessFrame(FrameHeader frame, ReadOnlyMemory<byte> message)
+    {
+        switch (frame.Type)
+        {
+            case FrameType.Request:
+                ProcessRequest(frame.RequestId, message);
+                break;
+            case FrameType.Ping:
+                _writer.Add(frame.RequestId, FrameType.Pong);
+                break;
+            case FrameType.Cancel:
+                _ = CancelAsync(frame.RequestId);
+                break;
+            case FrameType.Watermarks when WatermarksCodec.Read(message, out GroupWatermarks? watermarks) is ProtocolError.None:
+                _context.Handler.OnWatermarksReceived(watermarks!);
+                break;
+            case FrameType.Gossip:
+                _context.Gossip?.Invoke(message);
+                break;
+            default:
+                string reason = $"A frame of type {(byte)frame.Type} is unsupported or malformed.";
+                Reject(frame.RequestId, RejectionCode.Unsupported, reason);
+                break;
+        }
+
+        if (_writer.QueuedBytes > 2 * MaxUnreadBytes) Close("The client does not read its replies.");
+    }
+
+    private void ProcessRequest(uint requestId, ReadOnlyMemory<byte> message)
+    {
+        // 1. Decode the request. The message is copied, because the request holds slices of it and the receive buffer
+        //    is reused.
+        ProtocolError error = RequestCodec.Read(message.ToArray(), out PeerRequest? request);
+        if (error is not ProtocolError.None)
+        {
+            Reject(requestId, RejectionCode.Invalid, ProtocolErrorMessages.Describe(error));
+            return;
+        }
+
+        // 2. Reject the request before it has any effect if too many requests of its category are in progress.
+        PeerOperation operation = request!.Operation;
+        if (!_requestLimiter.HasPermit(operation))
+        {
+            _context.Refused.Add(1);
+            Reject(requestId, RejectionCode.Busy, "Too many requests of this kind are in progress.");
+            return;
+        }
+
+        // 3. Run the handler. Most requests complete synchronously and are answered here.
+        long wait = request.Header.WaitMilliseconds;
+        request.BudgetTimeout = wait > 0 ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)) : DefaultBudgetTimeout;
+        CancellationTokenSource? loadCancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
+        ValueTask<PeerReply> replyTask = InvokeHandler(request, loadCancellation?.Token ?? _closing.Token);
+        if (replyTask.IsCompletedSuccessfully)
+        {
+            SendReply(requestId, replyTask.Result);
+            if (loadCancellation is not null) ReturnCancellationSource(loadCancellation);
+            return;
+        }
+
+        // 4. Otherwise acquire a permit and reply asynchronously, so that this thread can continue reading.
+        _requestLimiter.Acquire(operation);
+        if (loadCancellation is not null && !_pendingLoads.TryAdd(requestId, loadCancellation)) Close("The peer sent a duplicate request ID.");
+        _ = ReplyWhenCompletedAsync(requestId, operation, replyTask, loadCancellation);
+    }
+
+    /// <summary>
+    /// Invokes the request handler. A synchronous exception becomes a failed task, so that it fails only this request
+    /// and not the connection.
+    /// </summary>
+    private ValueTask<PeerReply> InvokeHandler(PeerRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return _context.Handler.HandleAsync(request, cancellationToken);
+        }
+        catch (Exception error)
+        {
+            return ValueTask.FromException<PeerReply>(error);
+        }
+    }
+
+    /// <summary>
+    /// Returns a token source with which the client can cancel one load. Reuses the source of an earlier load that was
+    /// not cancelled, if there is one.
+    /// </summary>
+    private CancellationTokenSource RentCancellationSource() =>
+        Interlocked.Exchange(ref _spareCancellation, null) ?? CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+
+    private void ReturnCancellationSource(CancellationTokenSource loadCancellation) => Interlocked.Exchange(ref _spareCancellation, loadCancellation)?.Dispose();
+
+    private async Task ReplyWhenCompletedAsync(
+        uint requestId, PeerOperation operation, ValueTask<PeerReply> replyTask, CancellationTokenSource? loadCancellation)
+    {
+        try
+        {
+            PeerReply reply = await replyTask;
+            if (reply.LoadScheduler is { } scheduler && _requestLimiter.HasMultipleInProgress(operation)) _writer.CoalesceUntilNextTask(scheduler);
+            SendReply(requestId, reply);
+        }
+        catch (Exception error)
+        {
+            if (!_closing.IsCancellationRequested && loadCancellation is not { IsCancellationRequested: true })
+            {
+                PeerConnectionLog.HandlerFailed(_context.Logger, operation, error);
+                Reject(requestId, RejectionCode.Failed, "The member failed to handle the request; see its log.");
+            }
+        }
+        finally
+        {
+            _requestLimiter.Release(operation);
+            if (loadCancellation is not null && _pendingLoads.TryRemove(new(requestId, loadCancellation))) ReturnCancellationSource(loadCancellation);
+        }
+    }
+
+    /// <summary>
+    /// Cancels the in-progress load request with the given ID, after the client has sent a cancel frame.
+    /// </summary>
+    private async Task CancelAsync(uint requestId)
+    {
+        if (!_pendingLoads.TryRemove(requestId, out CancellationTokenSource? loadCancellation)) return;
+        await Task.Yield(); // Cancellation callbacks may block, so they must not run on the reading thread.
+        try
+        {
+            loadCancellation.Cancel();
+            loadCancellation.Dispose();
+        }
+        catch (AggregateException error)
+        {
+            PeerConnectionLog.HandlerFailed(_context.Logger, PeerOperation.Load, error);
+        }
+    }
+
+    private void SendReply(uint requestId, PeerReply reply)
+    {
+        int maxLength = _writer.QueuedBytes > MaxUnreadBytes ? MaxSmallReplyLength : FrameHeader.MaxReplyLength;
+        long length = LengthOf(reply);
+        if (length <= maxLength && !reply.IsStreamed && _writer.TryAdd(requestId, FrameType.Reply, reply, ReplyCodec.Write, maxLength))
+        {
+            reply.Dispose();
+            ReportMemoryUsage();
+            return;
+        }
+
+        // The reply is too large for this connection, or the client reads too slowly. Store the reply and send only its
+        // ID, with which the client fetches it over the bulk connection.
+        ulong replyId = _context.DeferredReplies.Add(reply, _connectionKey);
+        if (replyId == 0)
+        {
+            Reject(requestId, RejectionCode.ReplyLost, "Too many deferred replies are waiting to be fetched.");
+            return;
+        }
+
+        _writer.TryAdd(requestId, FrameType.DeferredReply, (Id: replyId, Length: length), static (deferred, writer) =>
+        {
+            Span<byte> bytes = writer.GetSpan(2 * sizeof(ulong));
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes, deferred.Id);
+            BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(ulong)..], deferred.Length);
+            writer.Advance(2 * sizeof(ulong));
+        });
+    }
+
+    /// <summary>
+    /// Returns the total length of a reply's values in bytes, which is a lower bound for the reply's encoded size.
+    /// </summary>
+    private static long LengthOf(PeerReply reply)
+    {
+        long bytes = 0;
+        for (int i = 0; i < reply.Results.Length; i++) bytes += reply.Results[i].Length;
+        return bytes;
+    }
+
+    private void Reject(uint requestId, RejectionCode code, string reason) => _writer.TryAdd(
+        requestId, FrameType.Rejection, (Code: code, Text: reason), static (message, writer) =>
+        {
+            writer.Write([(byte)message.Code]);
+            Encoding.UTF8.GetBytes(message.Text, writer);
+        });
+
+    /// <summary>
+    /// Rejects the handshake by sending a hello message with the reason, and then closes the connection. Does nothing
+    /// if the handshake has already completed.
+    /// </summary>
+    private void Reject(string reason)
+    {
+        if (Version == 0) _ = RejectHandshakeAsync(reason);
+    }
+
+    private async Task RejectHandshakeAsync(string reason)
+    {
+        try
+        {
+            await _stream.WriteAsync(new HelloMessage(_context.Handler.Hello, reason).ToBytes());
+        }
+        catch (Exception error) when (error is IOException or ObjectDisposedException)
+        {
+            // The client has already disconnected.
+        }
+
+        Close(reason);
+    }
+
+    private void OnWriteFailed(Exception error)
+    {
+        if (error is TimeoutException) Close("The client does not read its replies.");
+        else Dispose();
+    }
+
+    /// <summary>
+    /// Reports this connection's buffer usage to the port's memory limiter if it has changed by at least 64 KB. If the
+    /// total exceeds the limit, closes the connection that uses the most.
+    /// </summary>
+    private void ReportMemoryUsage()
+    {
+        long bytes = _reader.BufferSize + _writer.BufferedBytes;
+        if (Math.Abs(bytes - Volatile.Read(ref _reportedBytes)) < ConnectionMemoryLimiter.MinReportedChange) return;
+        Volatile.Write(ref _reportedBytes, bytes);
+        ServerConnection? largest = _context.Memory.Report(this, bytes);
+        largest?.Close("Peer connections exceeded their total buffer limit, and this one used the most memory.");
+        if (Volatile.Read(ref _isClosed) != 0) _context.Memory.Report(this, 0);
+    }
+
+    private void Close(string reason)
+    {
+        if (Volatile.Read(ref _isClosed) == 0)
+        {
+            PeerConnectionLog.ConnectionClosed(_context.Logger, reason);
+            _context.Closed.Add(1);
+        }
+
+        Dispose();
+    }
+}

@@ -1,0 +1,76 @@
+namespace Pinyon.Peering.Connections.Sockets;
+
+/// <summary>
+/// Drives a <see cref="ClientConnection"/> over a socket: a dedicated thread connects, reads replies and completes the
+/// pending requests.
+/// </summary>
+/// <param name="connection">The connection's protocol state.</param>
+/// <param name="member">The member to connect to.</param>
+/// <param name="options">The connect timeout, credentials and clock.</param>
+/// <param name="watchdog">Detects continuations that block the reading thread.</param>
+internal sealed class ClientConnectionDriver(ClientConnection connection, Member member, PeerConnectionOptions options, ReadLoopWatchdog watchdog)
+{
+    private Stream? _stream;
+
+    /// <summary>
+    /// The function that starts a reading thread. Tests replace it to simulate a failure to create threads.
+    /// </summary>
+    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
+
+    public void Start() => RunOnNewThread(Connect);
+
+    // If the process cannot create another thread, only this connection is closed. The next request tries a new
+    // connection.
+    private void RunOnNewThread(Action run)
+    {
+        try
+        {
+            StartThread(run, connection.Close);
+        }
+        catch (Exception exception)
+        {
+            connection.Close(exception);
+        }
+    }
+
+    private void Connect()
+    {
+        _stream = BlockingConnector.Connect(member, options);
+        connection.Open(_stream);
+        RunReadLoop();
+    }
+
+    private void RunReadLoop()
+    {
+        var coalescer = new WriteCoalescer();
+
+        // Uses the system clock, not the one in the options, because it measures how long a real thread is blocked.
+        var loop = new ReadLoop(watchdog, () => ReplaceBlockedReader(coalescer), TimeProvider.System);
+        watchdog.Add(loop);
+        try
+        {
+            Action<PendingRequest> onReply = loop.Add;
+            bool isCurrentReader = true;
+            while (isCurrentReader && !connection.IsClosed)
+            {
+                coalescer.Flush();
+                int count = _stream!.Read(connection.ReceiveBuffer.Span);
+                coalescer.Begin();
+                connection.Receive(count, onReply);
+                isCurrentReader = loop.CompleteBatch();
+            }
+        }
+        finally
+        {
+            coalescer.Flush();
+            watchdog.Remove(loop);
+            loop.Stop();
+        }
+    }
+
+    private void ReplaceBlockedReader(WriteCoalescer blockedCoalescer)
+    {
+        RunOnNewThread(RunReadLoop);
+        blockedCoalescer.Flush();
+    }
+}

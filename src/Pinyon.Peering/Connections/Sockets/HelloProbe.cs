@@ -1,0 +1,53 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Pinyon.Membership;
+using Pinyon.Messages;
+using Pinyon.Peering.Identity;
+
+namespace Pinyon.Peering.Connections.Sockets;
+
+/// <summary>
+/// Checks which member is running at an address, by opening a peer connection and reading only its hello message.
+/// </summary>
+/// <remarks>
+/// A TCP connect alone is not enough: a frozen process still accepts connections, but sends no hello.
+/// </remarks>
+/// <param name="options">Provides the connect timeout and the TLS identity.</param>
+internal sealed class HelloProbe(PeerConnectionOptions options)
+{
+    /// <inheritdoc cref="IMemberProbe.ProbeAsync"/>
+    public async ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(2 * options.ConnectTimeout, options.Time);
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            return await ProbeAsync(address, cancellation);
+        }
+        catch (Exception exception) when (exception is SocketException or IOException or AuthenticationException
+            || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        {
+            return null;
+        }
+    }
+
+    private async ValueTask<Member?> ProbeAsync(HostPort address, CancellationTokenSource cancellation)
+    {
+        await using Stream stream = await PeerSocket.ConnectAsync(
+            address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellation.Token);
+        await stream.WriteAsync(new HelloMessage(PeerHello.Unknown).ToBytes(), cancellation.Token);
+
+        var reader = new FrameReader();
+        FrameReadStatus read = FrameReadStatus.NeedMoreData;
+        HelloMessage? hello = null;
+        while (read is FrameReadStatus.NeedMoreData && await stream.ReadAsync(reader.ReceiveBuffer, cancellation.Token) is > 0 and var count)
+        {
+            reader.Advance(count);
+            read = reader.ReadHello(out hello);
+        }
+
+        return hello is { Peer: var peer } && Member.IsValidName(peer.Name)
+            ? new Member(peer.Name, address.ToString()) { RunId = peer.RunId, ProtocolVersion = peer.MaxVersion }
+            : null;
+    }
+}

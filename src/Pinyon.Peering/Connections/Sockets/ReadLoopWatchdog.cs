@@ -1,0 +1,105 @@
+using System.Collections.Concurrent;
+
+namespace Pinyon.Peering.Connections.Sockets;
+
+/// <summary>
+/// Checks every 2 ms whether a caller's continuation is blocking the reading thread of a peer connection, and has that
+/// thread replaced if so.
+/// </summary>
+/// <remarks>
+/// The watchdog uses a dedicated thread, because the thread pool may be exhausted. It sleeps while no connection is
+/// completing requests.
+/// </remarks>
+/// <param name="time">The clock that the read loops use for their timestamps.</param>
+internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
+{
+    /// <summary>
+    /// The number of consecutive checks without activity after which the watchdog sleeps until it is woken.
+    /// </summary>
+    private const int MaxIdleChecks = 100;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
+
+    private readonly ConcurrentDictionary<ReadLoop, long> _loops = [];
+
+    // Never disposed, because a read loop may signal the event at any time.
+    private readonly AutoResetEvent _wakeEvent = new(initialState: false);
+    private readonly Lock _startLock = new();
+    private int _isAsleep;
+    private bool _isStarted;
+    private volatile bool _isDisposed;
+
+    public void Add(ReadLoop loop)
+    {
+        lock (_startLock)
+        {
+            if (!_isStarted) new Thread(Run) { Name = "pinyon watchdog", IsBackground = true }.UnsafeStart();
+            _isStarted = true; // Not reached if starting the thread throws, so the next call tries again.
+        }
+
+        _loops.TryAdd(loop, 0);
+    }
+
+    public void Remove(ReadLoop loop) => _loops.TryRemove(loop, out _);
+
+    /// <summary>Wakes the watchdog if it is sleeping. Called when a read loop starts to run continuations.</summary>
+    public void Wake()
+    {
+        if (Volatile.Read(ref _isAsleep) == 1 && Interlocked.Exchange(ref _isAsleep, 0) == 1)
+        {
+            _wakeEvent.Set();
+        }
+    }
+
+    /// <summary>Stops the watchdog thread. Call this only after all connections have closed.</summary>
+    public void Dispose()
+    {
+        _isDisposed = true;
+        Wake();
+    }
+
+    private void Run()
+    {
+        int idle = 0;
+        while (!_isDisposed)
+        {
+            _wakeEvent.WaitOne(Interval);
+            idle = CheckOnce() ? 0 : idle + 1;
+            if (idle < MaxIdleChecks)
+            {
+                continue;
+            }
+
+            // Set the flag before the final check. A read loop that becomes active after this line wakes the watchdog,
+            // and one that became active earlier is seen by the check.
+            Interlocked.Exchange(ref _isAsleep, 1);
+            if (CheckOnce())
+            {
+                Volatile.Write(ref _isAsleep, 0);
+            }
+            else if (!_isDisposed)
+            {
+                _wakeEvent.WaitOne();
+            }
+
+            idle = 0;
+        }
+    }
+
+    /// <summary>Replaces every reading thread that has been running continuations for more than 1 ms.</summary>
+    /// <returns>True if any read loop has been active since the previous check.</returns>
+    private bool CheckOnce()
+    {
+        long cutoff = time.GetTimestamp() - (time.TimestampFrequency / 1_000);
+        bool isBusy = false;
+        foreach ((ReadLoop loop, long previousCount) in _loops)
+        {
+            loop.ReplaceIfBlocked(cutoff);
+            long count = loop.BatchCount;
+            isBusy |= count != previousCount;
+            _loops.TryUpdate(loop, count, previousCount);
+        }
+
+        return isBusy;
+    }
+}

@@ -1,0 +1,61 @@
+namespace Pinyon.Peering.Connections;
+
+/// <summary>
+/// Delays the frames that one thread writes to any peer connection, so that each connection sends them in a single
+/// socket write.
+/// </summary>
+/// <remarks>
+/// A thread that has read many frames produces many more: replies, invalidations, and its callers' next requests, which
+/// are mostly for other members. Frames from other threads are still sent immediately, together with any delayed frames
+/// on the same connection.
+/// </remarks>
+internal sealed class WriteCoalescer
+{
+    [ThreadStatic]
+    private static WriteCoalescer? _current;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<FrameWriter> _pendingWriters = [];
+    private bool _isCoalescing;
+
+    /// <summary>
+    /// If the current thread is coalescing writes, registers <paramref name="writer"/> to be flushed later and returns
+    /// true. Otherwise returns false, and the caller must send immediately.
+    /// </summary>
+    public static bool TryDeferFlush(FrameWriter writer)
+    {
+        if (_current is not { } coalescer) return false;
+        lock (coalescer._lock)
+        {
+            if (coalescer._isCoalescing && !coalescer._pendingWriters.Contains(writer)) coalescer._pendingWriters.Enqueue(writer);
+            return coalescer._isCoalescing;
+        }
+    }
+
+    /// <summary>
+    /// Starts coalescing the frames that the current thread writes, until <see cref="Flush"/> is called.
+    /// </summary>
+    public void Begin()
+    {
+        _current = this;
+        lock (_lock) _isCoalescing = true;
+    }
+
+    /// <summary>
+    /// Stops coalescing and sends the delayed frames. Another thread may call this method if the coalescing thread is
+    /// blocked.
+    /// </summary>
+    public void Flush()
+    {
+        while (DequeueWriter() is { } writer) writer.Flush();
+    }
+
+    private FrameWriter? DequeueWriter()
+    {
+        lock (_lock)
+        {
+            _isCoalescing = false;
+            return _pendingWriters.TryDequeue(out FrameWriter? writer) ? writer : null;
+        }
+    }
+}

@@ -1,0 +1,29 @@
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
+
+namespace Pinyon.Server.Compatibility;
+
+/// <summary>
+/// The HTTP API that is compatible with GeeCache. It returns raw values, either through the client endpoint <c>/api</c>
+/// or through the path that GeeCache nodes use to call each other.
+/// </summary>
+/// <param name="apiKeyspace">The cache group for requests that do not name a group.</param>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="streaming">Streams large values to the client.</param>
+internal sealed class GeecacheApi(
+    Keyspace apiKeyspace, IReadOnlyDictionary<string, Keyspace> keyspaces, StreamingResponse streaming)
+{
+    private readonly ValueResponder _value = new(streaming, "application/octet-stream");
+
+    /// <summary>Handles <c>GET /api?key={key}</c>, which responds with the key's raw value.</summary>
+    public Task GetByQueryAsync(HttpContext context) => _value.GetAsync(context, apiKeyspace);
+
+    /// <summary>
+    /// Handles <c>GET /_geecache/{group}/{key}</c>, which responds with the key's raw value. The group and key are
+    /// encoded as in a query string, so <c>+</c> means a space.
+    /// </summary>
+    public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path) =>
+        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } error
+            ? HttpResponses.WriteErrorAsync(context, error)
+            : _value.GetAsync(context, keyspace, key);
+}

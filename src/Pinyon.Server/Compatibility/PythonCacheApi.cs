@@ -1,0 +1,25 @@
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
+
+namespace Pinyon.Server.Compatibility;
+
+/// <summary>
+/// The HTTP API that is compatible with the Python cache. It is read-only, and returns values as plain text.
+/// </summary>
+/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="streaming">Streams large values to the client.</param>
+internal sealed class PythonCacheApi(IReadOnlyDictionary<string, Keyspace> keyspaces, StreamingResponse streaming)
+{
+    private static readonly RequestError GroupNotFound = RequestError.NotFound("group isn't exist");
+
+    private readonly ValueResponder _value = new(streaming, "text/plain; charset=utf-8");
+
+    /// <summary>Handles <c>GET /cache/{group}/{key}</c>, which responds with the key's value as plain text.</summary>
+    public Task GetAsync(HttpContext context, ReadOnlySpan<char> path) =>
+        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) switch
+        {
+            null => _value.GetAsync(context, keyspace, key),
+            { Status: StatusCodes.Status404NotFound } => HttpResponses.WriteErrorAsync(context, GroupNotFound),
+            { } error => HttpResponses.WriteErrorAsync(context, error),
+        };
+}

@@ -1,0 +1,93 @@
+using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
+
+namespace Pinyon.Server.Compatibility;
+
+/// <summary>
+/// The HTTP API that is compatible with SDCS. <c>POST /</c> stores each field of a JSON object as an entry. <c>GET
+/// /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and returns the
+/// number of entries removed.
+/// </summary>
+internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
+{
+    private const string JsonContentType = "application/json; charset=utf-8";
+
+    private static readonly byte[] ClosingBrace = [.. "}"u8];
+
+    private static readonly RequestError EmptyKeyError = RequestError.BadRequest(
+        """The key is empty: ask for /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
+
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
+    {
+        string method = context.Request.Method;
+        if (path.IsEmpty && HttpMethods.IsPost(method))
+        {
+            return PostAsync(context);
+        }
+
+        bool isGet = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
+        if (!isGet && !HttpMethods.IsDelete(method))
+        {
+            return HttpResponses.WriteMethodNotAllowedAsync(context, path.IsEmpty ? "POST" : "GET, HEAD, DELETE");
+        }
+
+        if (path.IsEmpty) return HttpResponses.WriteErrorAsync(context, EmptyKeyError);
+        if (KeyPathParser.Decode(path, out CacheKey key) is { } error)
+        {
+            return HttpResponses.WriteErrorAsync(context, error);
+        }
+
+        return isGet ? GetAsync(context, key) : DeleteAsync(context, key);
+    }
+
+    private async Task PostAsync(HttpContext context)
+    {
+        using RequestBody body = await bodies.ReadAsync(context);
+        if (SdcsBodyParser.Parse(body.Bytes, out IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> pairs) is { } error)
+        {
+            await HttpResponses.WriteErrorAsync(context, error);
+            return;
+        }
+
+        IReadOnlyList<BatchSetResult> results = await keyspace.SetManyAsync(pairs, context.RequestAborted);
+        if (results.All(result => result.IsStored)) return;
+
+        BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];
+        throw new BatchWriteException(pairs.Count, failed);
+    }
+
+    private async Task GetAsync(HttpContext context, CacheKey key)
+    {
+        if (await keyspace.GetAsync(key, context.RequestAborted) is { } entry)
+        {
+            await using Stream? stream = entry.Stream;
+            await WriteFieldAsync(context, key, entry);
+        }
+        else
+        {
+            context.Response.StatusCode = StatusCodes.Status404NotFound;
+        }
+    }
+
+    private async Task DeleteAsync(HttpContext context, CacheKey key)
+    {
+        bool removed = await keyspace.DeleteAsync(key, context.RequestAborted);
+        await context.Response.WriteAsync(removed ? "1" : "0", context.RequestAborted);
+    }
+
+    private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
+    {
+        byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. ": "u8];
+        bool isText = (entry.Flags & Keyspace.JsonFlag) == 0;
+        context.Response.ContentType = JsonContentType;
+        if (entry.Length <= StreamingResponse.ChunkSize)
+        {
+            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Value.Span) : entry.Value;
+            return ValueResponder.SendSmallValueAsync(context.Response, name, value, ClosingBrace);
+        }
+
+        ReadOnlySpan<byte> quote = isText ? "\""u8 : [];
+        return streaming.SendAsync(context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. ClosingBrace], isText);
+    }
+}

@@ -1,0 +1,95 @@
+using System.Globalization;
+using System.Text;
+using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
+
+namespace Pinyon.Server.Compatibility;
+
+/// <summary>
+/// The HTTP API that is compatible with springcache. Its endpoints accept any HTTP method, and read their parameters
+/// from the form body or the query string.
+/// </summary>
+internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
+{
+    private const int MaxExpireMinutes = 3 * 24 * 60;
+
+    // These error messages keep springcache's original language and spelling, because its clients may compare them.
+    private const string BadExpire = "请正确设置超时时间\"expire\"，单位：分钟";
+    private const string ExpireOutOfRange = "过期时间设置有误，单位是分钟，最长过期时间不超过4320分钟（3天）";
+    private const string BadHot = "Invaild Param \"hot\" ";
+    private const string NoPeer = "peer is not allow empty!";
+
+    private readonly ValueResponder _value = new(streaming, "application/octet-stream", [.. "value="u8], [.. "\n"u8]);
+
+    /// <summary>
+    /// Handles <c>/api/get?key={key}</c>, which responds with <c>value=</c> followed by the key's value.
+    /// </summary>
+    public Task GetAsync(HttpContext context) => _value.GetAsync(context, keyspace);
+
+    /// <summary>
+    /// Handles <c>/api/set</c>, which stores a value. The parameters are <c>key</c>, <c>value</c>, <c>expire</c> (the
+    /// time to live in minutes) and <c>hot</c>.
+    /// </summary>
+    public async Task SetAsync(HttpContext context)
+    {
+        using RequestBody body = await bodies.ReadAsync(context);
+        if (ParseSetRequest(context.Request, body, out CacheKey key, out CacheValue value) is { } error)
+        {
+            await HttpResponses.WriteErrorAsync(context, error);
+            return;
+        }
+
+        // With a time to live of zero, the new value expires immediately but must still replace the old one, so delete
+        // the key.
+        if (value.TimeToLive == TimeSpan.Zero) await keyspace.DeleteAsync(key, context.RequestAborted);
+        else await keyspace.SetAsync(key, value, context.RequestAborted);
+        await HttpResponses.WriteLineAsync(context, "done");
+    }
+
+    /// <summary>
+    /// Handles <c>/setpeer</c>, which pings the member named by the <c>peer</c> parameter immediately instead of
+    /// waiting up to a second for the next probe.
+    /// </summary>
+    public async Task SetPeerAsync(HttpContext context)
+    {
+        using RequestBody body = await bodies.ReadAsync(context);
+        if (ParsePeerName(context.Request, body, out string name) is { } error)
+        {
+            await HttpResponses.WriteErrorAsync(context, error);
+            return;
+        }
+
+        await members.PingAsync(name, context.RequestAborted);
+        await HttpResponses.WriteLineAsync(context, $"set peer {name} successful");
+    }
+
+    private static RequestError? ParseSetRequest(HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
+    {
+        key = default;
+        value = default;
+        RequestError? error = FormParser.Read(
+            request, body.Bytes, ["key", "value", "expire", "hot"], out ReadOnlyMemory<byte>[] fields);
+        if (error is not null) return error;
+
+        ReadOnlySpan<byte> expire = fields[2].Span;
+        ReadOnlySpan<byte> hot = fields[3].Span;
+        bool isNumber = long.TryParse(expire, NumberStyles.AllowLeadingSign, provider: null, out long minutes);
+        if (!isNumber || expire.Contains((byte)0)) return RequestError.BadRequest(BadExpire);
+        if (minutes is < 0 or > MaxExpireMinutes) return RequestError.BadRequest(ExpireOutOfRange);
+        bool isHot = hot.SequenceEqual("true"u8);
+        if (!isHot && !hot.IsEmpty && !hot.SequenceEqual("false"u8)) return RequestError.BadRequest(BadHot);
+
+        value = new CacheValue(fields[1], TimeToLive: TimeSpan.FromMinutes(minutes)) { IsHot = isHot };
+        return KeyPathParser.CreateKey(fields[0], out key);
+    }
+
+    private RequestError? ParsePeerName(HttpRequest request, RequestBody body, out string name)
+    {
+        name = "";
+        if (FormParser.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } error) return error;
+        if (fields[0].IsEmpty) return RequestError.BadRequest(NoPeer);
+        name = members.KnownNames.FirstOrDefault(known => Ascii.Equals(fields[0].Span, known), "");
+        return name.Length > 0 ? null : RequestError.NotFound("No member of this cluster has that name.");
+    }
+}

@@ -1,0 +1,125 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Http.Responses;
+
+/// <summary>
+/// Streams a large value to an HTTP client in chunks. Each chunk is sent only after the client has accepted the
+/// previous one, so the value is never copied into memory as a whole.
+/// </summary>
+/// <param name="time">The clock for the timeout that disconnects slow clients.</param>
+internal sealed class StreamingResponse(TimeProvider time)
+{
+    /// <summary>
+    /// The size of the chunks in which a large value is streamed, in bytes. A value up to this size is sent in a single
+    /// write instead.
+    /// </summary>
+    public const int ChunkSize = 64 << 10;
+
+    /// <summary>
+    /// The maximum number of concurrent responses that use large chunks and an enlarged socket send buffer. Unread data
+    /// stays in the kernel's buffers, so thousands of slow clients could otherwise exhaust the kernel's socket memory
+    /// and stall every connection.
+    /// </summary>
+    private const int MaxLargeBufferResponses = 128;
+
+    private const int SmallChunkSize = 16 << 10;
+    private const int LargeSendBuffer = 256 << 10;
+
+    private int _activeResponses;
+
+    /// <summary>
+    /// Streams a value as the response body, and sets Content-Length if the length is known. The caller must have set
+    /// all other headers.
+    /// </summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="entry">
+    /// The entry whose value is sent. Its stream is read to the end, and the caller disposes it.
+    /// </param>
+    /// <param name="prefix">The bytes to write before the value.</param>
+    /// <param name="suffix">The bytes to write after the value.</param>
+    /// <param name="escapeAsJson">True to escape the value as the contents of a JSON string.</param>
+    /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
+    public async Task SendAsync(
+        HttpContext context, CacheEntry entry, ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> suffix, bool escapeAsJson)
+    {
+        // The length of escaped text is not known in advance, so such a response uses chunked transfer encoding instead
+        // of Content-Length.
+        if (!escapeAsJson) context.Response.ContentLength = prefix.Length + entry.Length + suffix.Length;
+        if (HttpMethods.IsHead(context.Request.Method)) return;
+
+        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(entry.Length), time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        bool usesLargeBuffers = Interlocked.Increment(ref _activeResponses) <= MaxLargeBufferResponses;
+        try
+        {
+            if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
+            int chunkSize = usesLargeBuffers ? ChunkSize : SmallChunkSize;
+            PipeWriter writer = context.Response.BodyWriter;
+            writer.Write(prefix.Span);
+            if (escapeAsJson) await WriteEscapedAsync(writer, entry, chunkSize, linked.Token);
+            else await WriteBytesAsync(writer, entry, chunkSize, linked.Token);
+            writer.Write(suffix.Span);
+            await writer.FlushAsync(linked.Token);
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            context.Abort(); // The client is reading too slowly.
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _activeResponses);
+            if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, ConnectionLimitSetup.DefaultSendBufferSize);
+        }
+    }
+
+    private static async Task WriteBytesAsync(
+        PipeWriter writer, CacheEntry entry, int chunkSize, CancellationToken cancellationToken)
+    {
+        for (long offset = 0; offset < entry.Length;)
+        {
+            int count = await ReadAsync(entry, offset, writer.GetMemory(chunkSize)[..chunkSize], cancellationToken);
+            writer.Advance(count);
+            await writer.FlushAsync(cancellationToken);
+            offset += count;
+        }
+    }
+
+    private static async Task WriteEscapedAsync(
+        PipeWriter writer, CacheEntry entry, int chunkSize, CancellationToken cancellationToken)
+    {
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(chunkSize);
+        try
+        {
+            // The number of bytes at the start of the buffer that were carried over from the previous chunk, because
+            // they begin an incomplete UTF-8 character.
+            int carriedBytes = 0;
+            for (long offset = 0; offset < entry.Length;)
+            {
+                int count = await ReadAsync(entry, offset, buffer.AsMemory(carriedBytes, chunkSize - carriedBytes), cancellationToken);
+                offset += count;
+                Span<byte> text = buffer.AsSpan(0, carriedBytes + count);
+                carriedBytes = offset < entry.Length ? JsonStringEncoder.GetIncompleteCharacterLength(text) : 0;
+                JsonStringEncoder.Escape(text[..^carriedBytes], writer);
+                text[^carriedBytes..].CopyTo(buffer);
+                await writer.FlushAsync(cancellationToken);
+            }
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    private static ValueTask<int> ReadAsync(
+        in CacheEntry entry, long offset, Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        if (entry.Stream is not null) return entry.Stream.ReadAsync(buffer, cancellationToken);
+
+        ReadOnlyMemory<byte> rest = entry.Value[(int)offset..];
+        int count = Math.Min(rest.Length, buffer.Length);
+        rest[..count].CopyTo(buffer);
+        return new(count);
+    }
+}

@@ -1,0 +1,68 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Pinyon.Server.Compatibility;
+using Pinyon.Server.Http.Requests;
+
+namespace Pinyon.Server.Http.Responses;
+
+/// <summary>
+/// Reads a cached value and writes it as an HTTP response, with the content type, prefix and suffix that a
+/// compatibility API requires.
+/// </summary>
+/// <param name="streaming">Streams large values to the client.</param>
+/// <param name="contentType">The Content-Type of the response.</param>
+/// <param name="prefix">The bytes to write before the value, if any.</param>
+/// <param name="suffix">The bytes to write after the value, if any.</param>
+internal sealed class ValueResponder(
+    StreamingResponse streaming, string contentType, byte[]? prefix = null, byte[]? suffix = null)
+{
+    /// <summary>
+    /// Responds with the value of the key that the <c>key</c> query parameter names, as in <c>?key=pine</c>.
+    /// </summary>
+    public Task GetAsync(HttpContext context, Keyspace keyspace) =>
+        FormParser.ReadKey(context.Request, out CacheKey key) is { } error
+            ? HttpResponses.WriteErrorAsync(context, error)
+            : GetAsync(context, keyspace, key);
+
+    /// <summary>
+    /// Responds with the value of <paramref name="key"/>. If the key is not found, responds with 404 and the error
+    /// message that GeeCache and its derivatives use.
+    /// </summary>
+    public async Task GetAsync(HttpContext context, Keyspace keyspace, CacheKey key)
+    {
+        if (await keyspace.GetAsync(key, context.RequestAborted) is not { } entry)
+        {
+            await HttpResponses.WriteErrorAsync(context, RequestError.NotFound($"{key} not exist"));
+            return;
+        }
+
+        await using Stream? stream = entry.Stream;
+        await SendAsync(context, entry);
+    }
+
+    public Task SendAsync(HttpContext context, in CacheEntry entry)
+    {
+        context.Response.ContentType = contentType;
+        return entry.Length > StreamingResponse.ChunkSize
+            ? streaming.SendAsync(context, entry, prefix, suffix, escapeAsJson: false)
+            : SendSmallValueAsync(context.Response, prefix, entry.Value, suffix);
+    }
+
+    /// <summary>
+    /// Sends a response body that consists of a prefix, a small value and a suffix, in a single flush.
+    /// </summary>
+    public static async Task SendSmallValueAsync(
+        HttpResponse response, ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> value, ReadOnlyMemory<byte> suffix)
+    {
+        response.ContentLength = prefix.Length + value.Length + suffix.Length;
+
+        // Start the response first, because Kestrel makes an extra copy of any body bytes written before the headers.
+        // No cancellation token is needed here or for the flush: both complete when the connection closes.
+        await response.StartAsync(CancellationToken.None);
+        PipeWriter writer = response.BodyWriter;
+        if (!prefix.IsEmpty) writer.Write(prefix.Span);
+        writer.Write(value.Span);
+        if (!suffix.IsEmpty) writer.Write(suffix.Span);
+        await writer.FlushAsync(CancellationToken.None);
+    }
+}

@@ -1,0 +1,32 @@
+using System.Collections.Concurrent;
+using Pinyon.Messages;
+
+namespace Pinyon.Cluster.Watermarks;
+
+/// <summary>
+/// Collects the invalidation watermarks of all groups on this node. Members exchange them whenever a peer connection
+/// opens.
+/// </summary>
+internal sealed class WatermarkRegistry
+{
+    // A member that is partitioned from the others misses their clears. A watermark invalidates only the entries whose
+    // versions are at or below it, so it is safe to apply a watermark late or more than once:
+    //
+    //   node a                                  node b, partitioned
+    //   clear: watermark 9                      x = 1, version 7
+    //                                           y = 2, version 12
+    //   connection opens: watermark 9 ────────► x is invalidated, y stays
+    //   get x ────────────────────────────────► not found
+
+    private readonly ConcurrentDictionary<string, IWatermarkSource> _groups = new(StringComparer.Ordinal);
+
+    /// <summary>The invalidation watermarks of all groups. Empty if nothing has been cleared.</summary>
+    public IEnumerable<GroupWatermarks> All => _groups.Values.SelectMany(static group => group.Watermarks);
+
+    public void Add(IWatermarkSource group) => _groups[group.Name] = group;
+
+    /// <summary>
+    /// Applies invalidation watermarks received from another member. Does nothing if this node does not have the group.
+    /// </summary>
+    public void Raise(GroupWatermarks watermarks) => _groups.GetValueOrDefault(watermarks.Group)?.Raise(watermarks);
+}

@@ -1,0 +1,35 @@
+namespace Pinyon.Diagnostics;
+
+/// <summary>
+/// The live counters of this node's communication with other members. <see cref="NodeStatistics"/> is their public
+/// snapshot.
+/// </summary>
+internal sealed class NodeCounters
+{
+    public StripedCounter PeerCalls { get; } = new();
+
+    public StripedCounter PeerErrors { get; } = new();
+
+    public StripedCounter PeerRequests { get; } = new();
+
+    public StripedCounter RingMismatches { get; } = new();
+
+    public StripedCounter Redirects { get; } = new();
+
+    public StripedCounter WritesPastDeadline { get; } = new();
+
+    public StripedCounter LeaseWaits { get; } = new();
+
+    public StripedCounter MembershipErrors { get; } = new();
+
+    /// <summary>
+    /// The number of requests from other members for groups that this node does not have. It is reported only in the
+    /// log.
+    /// </summary>
+    public StripedCounter MissingGroups { get; } = new();
+
+    /// <summary>
+    /// The name of the most recently requested group that this node does not have, truncated and escaped for logging.
+    /// </summary>
+    public string LastMissingGroup { get; set; } = "";
+}

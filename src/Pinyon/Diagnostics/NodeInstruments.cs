@@ -1,0 +1,236 @@
+using System.Diagnostics.Metrics;
+
+namespace Pinyon.Diagnostics;
+
+/// <summary>
+/// Publishes a node's statistics as observable metrics. The existing counters are read when a listener collects them,
+/// so the metrics add no cost to requests.
+/// </summary>
+internal sealed class NodeInstruments : IDisposable
+{
+    private const string LinksName = "pinyon.links";
+    private const string PeerPortConnectionsName = "pinyon.peer_port.connections";
+
+    private readonly Meter _meter;
+    private readonly KeyValuePair<string, object?> _nodeTag;
+    private readonly StatisticsSnapshotCache _snapshots;
+
+    /// <summary>Creates the node's observable instruments on <paramref name="meter"/>.</summary>
+    /// <param name="meter">The meter that owns the instruments.</param>
+    /// <param name="name">The node's name, which every measurement carries as the <c>pinyon.node</c> tag.</param>
+    /// <param name="snapshots">Provides the statistics snapshot for each collection.</param>
+    public NodeInstruments(Meter meter, string name, StatisticsSnapshotCache snapshots)
+    {
+        _meter = meter;
+        _nodeTag = new("pinyon.node", name);
+        _snapshots = snapshots;
+        AddNodeInstruments();
+        AddGroupInstruments();
+        AddNearCacheAndReplicationInstruments();
+        AddPeerPortInstruments();
+        AddGossipInstruments();
+    }
+
+    /// <summary>Stops reporting measurements, because the node is shutting down.</summary>
+    public void Dispose() => _snapshots.Dispose();
+
+    private void AddNodeInstruments()
+    {
+        AddCounter("pinyon.peer.calls", "{call}",
+            "Calls from this node to other members. A batch for one owner counts as one call.",
+            node => node.PeerCalls);
+        AddCounter("pinyon.peer.errors", "{call}",
+            "Calls to other members that failed or timed out.",
+            node => node.PeerErrors);
+        AddCounter("pinyon.peer.requests", "{request}", "Requests received from other members.", node => node.PeerRequests);
+        AddCounter("pinyon.peer.ring_mismatches", "{request}",
+            "Requests received from members whose member list differs from this node's.",
+            node => node.RingMismatches);
+        AddCounter("pinyon.redirects", "{key}",
+            "Requested keys that this node redirected because another member owns them.",
+            node => node.Redirects);
+        AddCounter("pinyon.writes.past_deadline", "{write}",
+            "Writes rejected because they arrived after their deadline.",
+            node => node.WritesPastDeadline);
+        AddCounter("pinyon.leases.lost", "{lease}",
+            "Read leases that were lost while their near-cache entries were in use.",
+            node => node.LeasesLost);
+        AddCounter("pinyon.leases.waits", "{wait}",
+            "Writes that waited for an unresponsive member's read lease to expire.",
+            node => node.LeaseWaits);
+        AddCounter("pinyon.clocks.ahead", "{clock}",
+            "Times that another member's clock was more than a minute ahead of this node's.",
+            node => node.ClocksAhead);
+        AddCounter("pinyon.messages.refused", "{message}",
+            "Large messages that timed out waiting for the message budget.",
+            node => node.Messages.Refused);
+        AddCounter("pinyon.membership.errors", "{error}",
+            "Exceptions thrown by the membership provider.",
+            node => node.MembershipErrors);
+        AddCounter("pinyon.migration.slots.migrated", "{slot}",
+            "Slots that this node has migrated to other members.",
+            node => node.Migration.SlotsMigrated);
+        AddCounter("pinyon.migration.entries", "{entry}",
+            "Entries sent to other members during slot migration.",
+            node => node.Migration.Entries);
+        AddCounter("pinyon.migration.bytes", "By",
+            "Bytes of keys and values sent to other members during slot migration.",
+            node => node.Migration.Bytes);
+        AddUpDownCounter("pinyon.migration.slots.migrating", "{slot}",
+            "Slots that this node still has to migrate to other members.",
+            node => node.Migration.SlotsMigrating);
+        AddUpDownCounter("pinyon.migration.slots.importing", "{slot}",
+            "Slots that are assigned to this node but have not been imported yet.",
+            node => node.Migration.SlotsImporting);
+        _meter.CreateObservableUpDownCounter(LinksName, ReadLinks, "{link}",
+            "Links to other members, by state: open, down (unreachable) or unused.");
+    }
+
+    private void AddGroupInstruments()
+    {
+        AddGroupCounter("pinyon.gets", "{key}",
+            "Keys looked up on this node, by its own callers and by other members.",
+            group => group.Gets);
+        AddGroupCounter("pinyon.hits", "{key}", "Key lookups that were served from this node's memory.", group => group.Hits);
+        AddGroupCounter("pinyon.loads", "{key}",
+            "Keys that this node was asked to load, before concurrent requests for a key are merged.",
+            group => group.Loads);
+        AddGroupCounter("pinyon.loads.started", "{load}",
+            "Loads that this node started, after concurrent requests for a key were merged.",
+            group => group.LoadsDeduplicated);
+        AddGroupCounter("pinyon.loads.errors", "{load}", "Loads that failed or timed out.", group => group.LocalLoadErrors);
+        AddGroupCounter("pinyon.peer.loads", "{key}",
+            "Keys that other members served for this node's callers.",
+            group => group.PeerLoads);
+        AddGroupCounter("pinyon.writes", "{entry}", "Entries written to the store on this node.", group => group.Store.Writes);
+        AddGroupCounter("pinyon.evictions", "{entry}",
+            "Entries evicted to free space for other entries.",
+            group => group.Store.Evicted);
+        AddGroupCounter("pinyon.expirations", "{entry}", "Entries removed because they expired.", group => group.Store.Expired);
+        AddGroupCounter("pinyon.writes.too_large", "{write}",
+            "Writes rejected because the value is too large for the store.",
+            group => group.Store.Refused);
+        AddGroupUpDownCounter("pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
+        AddGroupUpDownCounter("pinyon.memory.usage", "By",
+            "Memory used by the group's store on this node, in bytes.",
+            group => group.Store.Bytes);
+        AddGroupUpDownCounter("pinyon.memory.limit", "By",
+            "The group's memory limit on this node, in bytes.",
+            group => group.BudgetBytes);
+    }
+
+    private void AddNearCacheAndReplicationInstruments()
+    {
+        AddGroupUpDownCounter("pinyon.near_cache.entries", "{entry}",
+            "Entries of other members that are currently in this node's near cache.",
+            group => group.NearCache.Entries);
+        AddGroupUpDownCounter("pinyon.near_cache.bytes", "By",
+            "Memory used by near-cache entries, in bytes.",
+            group => group.NearCache.Bytes);
+        AddGroupCounter("pinyon.near_cache.gets", "{key}", "Reads that checked the near cache.", group => group.NearCache.Gets);
+        AddGroupCounter("pinyon.near_cache.hits", "{key}", "Reads served from the near cache.", group => group.NearCache.Hits);
+        AddGroupCounter("pinyon.near_cache.granted", "{entry}",
+            "Entries that this node allowed other members to store in their near caches.",
+            group => group.NearCache.Granted);
+        AddGroupCounter("pinyon.near_cache.invalidations", "{entry}",
+            "Near-cache invalidations sent by this node, counted per key and lease holder.",
+            group => group.NearCache.Invalidations);
+        AddGroupCounter("pinyon.near_cache.evictions", "{entry}",
+            "Near-cache entries evicted to free space.",
+            group => group.NearCache.Evicted);
+        AddGroupCounter("pinyon.replication.entries", "{entry}",
+            "Writes and removals that replicas accepted from this node, counted per replica.",
+            group => group.Replicas.Replicated);
+        AddGroupCounter("pinyon.replication.skipped", "{entry}",
+            "Writes and removals that a replica missed because it was unreachable, too slow or out of space.",
+            group => group.Replicas.Skipped);
+        AddGroupCounter("pinyon.fallback.reads", "{key}",
+            "Keys read from a fallback node because their owner was unreachable.",
+            group => group.Replicas.FallbackReads);
+    }
+
+    private void AddPeerPortInstruments()
+    {
+        _meter.CreateObservableUpDownCounter(PeerPortConnectionsName, ReadPeerPortConnections, "{connection}",
+            "Open connections to the peer port, by type: pending (handshake not finished), peer or bulk.");
+        AddCounter("pinyon.peer_port.closed", "{connection}",
+            "Connections to the peer port that were closed for failing to authenticate or exceeding a limit.",
+            node => node.PeerPort.Closed);
+        AddCounter("pinyon.peer_port.refused", "{request}",
+            "Requests from other members that were rejected because too many were already waiting.",
+            node => node.PeerPort.Refused);
+        AddUpDownCounter("pinyon.peer_port.deferred_replies", "{reply}",
+            "Replies that are too large for a peer connection and are waiting to be fetched.",
+            node => node.PeerPort.DeferredReplies);
+        AddUpDownCounter("pinyon.peer_port.buffered_bytes", "By",
+            "Bytes of partial frames and unread replies, on peer connections that buffer 64 KB or more.",
+            node => node.PeerPort.BufferedBytes);
+    }
+
+    private void AddGossipInstruments()
+    {
+        AddCounter("pinyon.gossip.suspicions", "{member}",
+            "Times that this node suspected a member that did not reply to gossip probes.",
+            node => node.Gossip.Suspicions);
+        AddCounter("pinyon.gossip.refutations", "{refutation}",
+            "Times that this node refuted a rumor that it had failed.",
+            node => node.Gossip.Refutations);
+        AddCounter("pinyon.gossip.false_deaths", "{member}",
+            "Members that this node considered dead but that turned out to be alive.",
+            node => node.Gossip.FalseDeaths);
+        AddCounter("pinyon.gossip.changes", "{change}",
+            "Changes to this node's gossip member table, such as joins, suspicions and deaths.",
+            node => node.Gossip.Changes);
+        AddCounter("pinyon.gossip.dropped", "{message}",
+            "Gossip messages dropped as malformed, from another cluster or version, or too far in the future.",
+            node => node.Gossip.Dropped);
+        AddUpDownCounter("pinyon.gossip.health", "{factor}",
+            "Multiplier of the gossip probe timeouts: 1 if this node is healthy, up to 8 if it is slow or cut off.",
+            node => node.Gossip.LocalHealthMultiplier);
+    }
+
+    private void AddCounter(string name, string unit, string description, Func<NodeStatistics, long> read) =>
+        _meter.CreateObservableCounter(name, () => ReadNode(name, read), unit, description);
+
+    private void AddUpDownCounter(string name, string unit, string description, Func<NodeStatistics, long> read) =>
+        _meter.CreateObservableUpDownCounter(name, () => ReadNode(name, read), unit, description);
+
+    private void AddGroupCounter(string name, string unit, string description, Func<GroupStatistics, long> read) =>
+        _meter.CreateObservableCounter(name, () => ReadGroups(name, read), unit, description);
+
+    private void AddGroupUpDownCounter(string name, string unit, string description, Func<GroupStatistics, long> read) =>
+        _meter.CreateObservableUpDownCounter(name, () => ReadGroups(name, read), unit, description);
+
+    private IEnumerable<Measurement<long>> ReadNode(string name, Func<NodeStatistics, long> read) =>
+        _snapshots.GetSnapshot(name) is { } snapshot ? [new(read(snapshot.Node), _nodeTag)] : [];
+
+    private IEnumerable<Measurement<long>> ReadGroups(string name, Func<GroupStatistics, long> read) =>
+        _snapshots.GetSnapshot(name) is { } snapshot
+            ? snapshot.Groups.Select(group =>
+                new Measurement<long>(read(group.Value), _nodeTag, new("pinyon.group", group.Key)))
+            : [];
+
+    private IEnumerable<Measurement<long>> ReadLinks()
+    {
+        if (_snapshots.GetSnapshot(LinksName) is not { } snapshot) return [];
+        NodeStatistics statistics = snapshot.Node;
+        return
+        [
+            new(statistics.LinksOpen, _nodeTag, new("pinyon.state", "open")),
+            new(statistics.LinksDown, _nodeTag, new("pinyon.state", "down")),
+            new(statistics.LinksUnused, _nodeTag, new("pinyon.state", "unused")),
+        ];
+    }
+
+    private IEnumerable<Measurement<long>> ReadPeerPortConnections()
+    {
+        if (_snapshots.GetSnapshot(PeerPortConnectionsName) is not { } snapshot) return [];
+        PeerPortStatistics port = snapshot.Node.PeerPort;
+        return
+        [
+            new(port.PendingConnections, _nodeTag, new("pinyon.type", "pending")),
+            new(port.PeerConnections, _nodeTag, new("pinyon.type", "peer")),
+            new(port.BulkConnections, _nodeTag, new("pinyon.type", "bulk")),
+        ];
+    }
+}

@@ -1,0 +1,106 @@
+using Microsoft.Extensions.Logging;
+
+namespace Pinyon.Diagnostics;
+
+/// <summary>The log messages of a node. The event IDs are stable, and are listed in the telemetry reference.</summary>
+internal static partial class NodeLog
+{
+    [LoggerMessage(1, LogLevel.Information,
+        "Members joined: {Joined}. Slot owners: {MemberCount}, ring checksum {RingChecksum:x16}.")]
+    public static partial void MembersJoined(ILogger logger, int memberCount, ulong ringChecksum, string joined);
+
+    [LoggerMessage(8, LogLevel.Information,
+        "Members left or failed: {Departed}. Slot owners: {MemberCount}, ring checksum {RingChecksum:x16}.")]
+    public static partial void MembersLeft(ILogger logger, int memberCount, ulong ringChecksum, string departed);
+
+    [LoggerMessage(2, LogLevel.Information, "Member {Member} at {Address} is reachable.")]
+    public static partial void LinkOpened(ILogger logger, string member, string address);
+
+    [LoggerMessage(3, LogLevel.Warning,
+        "Member {Member} at {Address} {Reason}. A fallback node serves its keys until it returns.")]
+    public static partial void LinkDown(ILogger logger, string member, string address, string reason);
+
+    [LoggerMessage(4, LogLevel.Warning,
+        "The membership provider threw an exception. This node retains its current member list and retries in a "
+        + "second.")]
+    public static partial void MembershipFailed(ILogger logger, Exception exception);
+
+    [LoggerMessage(5, LogLevel.Warning,
+        "{Count} read leases were lost while their near-cache entries were in use, so those reads went to the "
+        + "owners. Check for network delays or process pauses.")]
+    public static partial void ReadLeasesLost(ILogger logger, long count);
+
+    [LoggerMessage(6, LogLevel.Warning,
+        "A member's clock is more than a minute ahead of this machine's clock. Synchronize the clocks of all "
+        + "nodes.")]
+    public static partial void ClockAhead(ILogger logger);
+
+    [LoggerMessage(7, LogLevel.Information, "Group {Group} has a memory limit of {Bytes:N0} bytes.")]
+    public static partial void GroupMemory(ILogger logger, string group, long bytes);
+
+    [LoggerMessage(10, LogLevel.Warning,
+        "Other nodes have been using a different member list for more than 10 s, so reads can be stale. Give every "
+        + "node the same list.")]
+    public static partial void RingMismatch(ILogger logger);
+
+    [LoggerMessage(11, LogLevel.Warning,
+        "{Count} calls to other members failed or timed out. Check those members and the network.")]
+    public static partial void PeerErrors(ILogger logger, long count);
+
+    [LoggerMessage(12, LogLevel.Warning,
+        "{Count} writes were rejected because they arrived after their deadline. Check for overload, process "
+        + "pauses or clock differences between nodes.")]
+    public static partial void WritesPastDeadline(ILogger logger, long count);
+
+    [LoggerMessage(14, LogLevel.Warning,
+        "{Count} large messages timed out waiting for the message budget. Raise MaxInFlightBytes.")]
+    public static partial void MessageBudgetTimeouts(ILogger logger, long count);
+
+    [LoggerMessage(18, LogLevel.Information, "Migrating {Slots} slots to {Member}.")]
+    public static partial void MigrationStarted(ILogger logger, int slots, string member);
+
+    [LoggerMessage(19, LogLevel.Information,
+        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
+    public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, long bytes);
+
+    [LoggerMessage(20, LogLevel.Information,
+        "Resynced the replicas of {Slots} slots to {Member}: {Entries:N0} entries, {Bytes:N0} bytes.")]
+    public static partial void ReplicaResynced(ILogger logger, string member, int slots, long entries, long bytes);
+
+    [LoggerMessage(21, LogLevel.Warning,
+        "Slot migration timed out with {Slots} slots left; {Missing:N0} of {Entries:N0} entries were not migrated. "
+        + "Increase --migration-timeout.")]
+    public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries);
+
+    [LoggerMessage(22, LogLevel.Warning,
+        "This node was missing from {Member}'s member list for more than ten minutes. It is dropping its entries "
+        + "that are older than ten minutes, because they may have been removed from the cluster meanwhile.")]
+    public static partial void DroppedEntriesAfterOutage(ILogger logger, string member);
+
+    [LoggerMessage(23, LogLevel.Information,
+        "Slot migration is in progress: {Entries:N0} entries, {Bytes:N0} bytes sent so far.")]
+    public static partial void MigrationProgress(ILogger logger, long entries, long bytes);
+
+    [LoggerMessage(25, LogLevel.Information,
+        "Still importing {Slots} slots from other members. This node stores {Entries:N0} entries so far.")]
+    public static partial void ImportProgress(ILogger logger, long slots, long entries);
+
+    [LoggerMessage(26, LogLevel.Information, "Finished importing slots. This node stores {Entries:N0} entries.")]
+    public static partial void ImportCompleted(ILogger logger, long entries);
+
+    [LoggerMessage(24, LogLevel.Warning,
+        "Rejected {Count} requests for groups that are not configured on this node, most recently for '{Group}'. "
+        + "Give the same groups (--groups) to every member that owns slots.")]
+    public static partial void GroupMissing(ILogger logger, long count, string group);
+
+    [LoggerMessage(15, LogLevel.Error,
+        "An unexpected exception occurred while applying a membership change or migrating slots.")]
+    public static partial void ViewChangeFailed(ILogger logger, Exception exception);
+
+    [LoggerMessage(16, LogLevel.Error, "Periodic maintenance threw an exception. It is retried every 100 ms.")]
+    public static partial void MaintenanceFailed(ILogger logger, Exception exception);
+
+    [LoggerMessage(17, LogLevel.Warning,
+        "The membership provider did not stop within {Limit} of being cancelled. Shutdown continues.")]
+    public static partial void MembershipStopTimedOut(ILogger logger, TimeSpan limit);
+}

@@ -1,0 +1,132 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+
+namespace Pinyon.Diagnostics;
+
+/// <summary>
+/// Records a node's request durations as histograms, and creates the activities for distributed tracing.
+/// </summary>
+/// <remarks>
+/// While no listener is attached, nothing is measured, and a request costs only two comparisons. The node's counters
+/// are published separately by <see cref="NodeInstruments"/>.
+/// </remarks>
+internal sealed class NodeMeter : IDisposable
+{
+    /// <summary>The name of both the meter and the activity source.</summary>
+    public const string Name = "Pinyon";
+
+    private static readonly ActivitySource Activities = new(Name);
+
+    // Histogram bucket boundaries in seconds, from a local hit (1 microsecond) to a load that reaches its timeout (10
+    // s).
+    private static readonly InstrumentAdvice<double> Boundaries = new()
+    {
+        HistogramBucketBoundaries =
+        [
+            0.000_001, 0.000_005, 0.000_01, 0.000_05, 0.000_1, 0.000_25, 0.000_5,
+            0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
+        ],
+    };
+
+    private readonly Meter _meter;
+    private readonly bool _ownsMeter;
+    private readonly Histogram<double> _requestDuration;
+    private readonly Histogram<double> _peerCallDuration;
+    private readonly Histogram<double> _peerRequestDuration;
+    private readonly string _nodeName;
+    private readonly TimeProvider _time;
+
+    /// <summary>Creates the duration histograms for one node.</summary>
+    /// <param name="factory">Creates the meter. If null, this instance creates its own meter and disposes it.</param>
+    /// <param name="node">The node's name, which every measurement carries as the <c>pinyon.node</c> tag.</param>
+    /// <param name="time">The time provider for measuring durations.</param>
+    public NodeMeter(IMeterFactory? factory, string node, TimeProvider time)
+    {
+        _nodeName = node;
+        _time = time;
+        _ownsMeter = factory is null;
+        _meter = factory?.Create(new MeterOptions(Name)) ?? new Meter(Name);
+        _requestDuration = CreateDurationHistogram("pinyon.request.duration", "Duration of cache requests from this node's callers.");
+        _peerCallDuration = CreateDurationHistogram(
+            "pinyon.peer.call.duration", "Duration of calls to other members, from sending to receiving the reply.");
+        _peerRequestDuration = CreateDurationHistogram(
+            "pinyon.peer.request.duration", "Time that this node takes to handle requests from other members.");
+    }
+
+    /// <summary>
+    /// Whether a metrics or tracing listener is attached, so that calls to other members must be measured.
+    /// </summary>
+    public bool IsMeasuringPeerCalls => _peerCallDuration.Enabled || Activities.HasListeners();
+
+    /// <summary>Starts measuring and tracing a cache request from a caller of this node.</summary>
+    /// <returns>
+    /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
+    /// </returns>
+    public RequestMeasurement? StartRequest(string operation, string group)
+    {
+        if (!_requestDuration.Enabled && !Activities.HasListeners()) return null;
+        Activity? activity = Activities.StartActivity($"{operation} {group}");
+        return StartMeasurement(_requestDuration, activity, operation, ("pinyon.group", group));
+    }
+
+    /// <inheritdoc cref="StartRequest(string, string)"/>
+    public RequestMeasurement? StartRequest<T>(T operation, string group, string suffix = "")
+        where T : struct, Enum =>
+        _requestDuration.Enabled || Activities.HasListeners()
+            ? StartRequest(SnakeCase<T>.Of(operation) + suffix, group)
+            : null;
+
+    /// <summary>Starts measuring and tracing an outgoing call to another member.</summary>
+    /// <returns>
+    /// The measurement, which must be disposed when the call completes, or null if no listener is attached.
+    /// </returns>
+    public RequestMeasurement? StartPeerCall<T>(T operation, string member)
+        where T : struct, Enum
+    {
+        if (!IsMeasuringPeerCalls) return null;
+        string name = SnakeCase<T>.Of(operation);
+        Activity? activity = Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
+        return StartMeasurement(_peerCallDuration, activity, name, ("pinyon.member", member));
+    }
+
+    /// <summary>Starts measuring and tracing an incoming request from another member.</summary>
+    /// <param name="operation">The requested operation.</param>
+    /// <param name="group">The name of the cache group.</param>
+    /// <param name="traceParent">The sender's W3C <c>traceparent</c>, or null if the request is not traced.</param>
+    /// <returns>
+    /// The measurement, which must be disposed when the request completes, or null if no listener is attached.
+    /// </returns>
+    public RequestMeasurement? StartPeerRequest<T>(T operation, string group, string? traceParent)
+        where T : struct, Enum
+    {
+        if (!_peerRequestDuration.Enabled && (traceParent is null || !Activities.HasListeners())) return null;
+        string name = SnakeCase<T>.Of(operation);
+        Activity? activity = ActivityContext.TryParse(traceParent, null, isRemote: true, out ActivityContext sender)
+            ? Activities.StartActivity($"{name} {group}", ActivityKind.Server, sender)
+            : null;
+        return StartMeasurement(_peerRequestDuration, activity, name, ("pinyon.group", group));
+    }
+
+    /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>
+    public NodeInstruments CreateInstruments(INodeStatisticsSource node) => new(_meter, _nodeName, new StatisticsSnapshotCache(node, _time));
+
+    public void Dispose()
+    {
+        if (_ownsMeter) _meter.Dispose();
+    }
+
+    private Histogram<double> CreateDurationHistogram(string name, string description) =>
+        _meter.CreateHistogram(name, unit: "s", description, tags: null, Boundaries);
+
+    private RequestMeasurement StartMeasurement(
+        Histogram<double> duration, Activity? activity, string operation, (string Key, string Value) subject)
+    {
+        TagList tags = new()
+        {
+            { "pinyon.node", _nodeName },
+            { subject.Key, subject.Value },
+            { "pinyon.operation", operation },
+        };
+        return new RequestMeasurement(duration, activity, tags, _time);
+    }
+}

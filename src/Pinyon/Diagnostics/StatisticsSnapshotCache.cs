@@ -1,0 +1,55 @@
+namespace Pinyon.Diagnostics;
+
+/// <summary>
+/// Caches a snapshot of a node's statistics, so that all instruments in one metrics scrape share a single read.
+/// </summary>
+/// <remarks>
+/// Reading a group's statistics locks each of its shards, and there are dozens of instruments. Listeners do not signal
+/// the start of a scrape, but they collect each instrument once per scrape. A second request for the same instrument
+/// therefore marks the next scrape.
+/// </remarks>
+/// <param name="node">The node whose statistics are read.</param>
+/// <param name="time">
+/// The time provider for expiring a snapshot, which is needed when listeners collect different sets of instruments.
+/// </param>
+internal sealed class StatisticsSnapshotCache(INodeStatisticsSource node, TimeProvider time) : IDisposable
+{
+    private static readonly TimeSpan MaxSnapshotAge = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<string> _collectedInstruments = new(StringComparer.Ordinal);
+    private INodeStatisticsSource? _node = node;
+    private StatisticsSnapshot? _snapshot;
+    private long _readAt;
+
+    /// <summary>
+    /// Returns the statistics snapshot for the named instrument, and takes a new snapshot if a new scrape has started.
+    /// Returns null after disposal.
+    /// </summary>
+    public StatisticsSnapshot? GetSnapshot(string instrument)
+    {
+        lock (_lock)
+        {
+            if (_node is null) return null;
+            bool isNewScrape = !_collectedInstruments.Add(instrument) || time.GetElapsedTime(_readAt) > MaxSnapshotAge;
+            if (_snapshot is not null && !isNewScrape) return _snapshot;
+            _collectedInstruments.Clear();
+            _collectedInstruments.Add(instrument);
+            _readAt = time.GetTimestamp();
+            return _snapshot = new StatisticsSnapshot(_node.Statistics, [.. _node.Groups]);
+        }
+    }
+
+    /// <summary>
+    /// Stops reading statistics. Waits for a read in progress, so that the node can safely dispose its stores
+    /// afterwards.
+    /// </summary>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _node = null;
+            _snapshot = null;
+        }
+    }
+}

@@ -1,0 +1,39 @@
+using System.Numerics;
+
+namespace Pinyon.Diagnostics;
+
+/// <summary>A thread-safe counter that many threads can increment with little contention.</summary>
+/// <remarks>
+/// The value is striped over a few cells on separate cache lines, and each thread adds to the cell for its current
+/// processor. Reading the value sums the cells.
+/// </remarks>
+internal sealed class StripedCounter
+{
+    /// <summary>
+    /// The number of cells over which the counter is striped: the processor count rounded up to a power of two, and at
+    /// most 8.
+    /// </summary>
+    private static readonly int CellCount =
+        (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(Environment.ProcessorCount, 8));
+
+    /// <summary>
+    /// The distance between two cells, in array elements. It equals 128 bytes, because processors fetch cache lines in
+    /// pairs.
+    /// </summary>
+    private const int Stride = 16;
+
+    private readonly long[] _cells = new long[(CellCount + 1) * Stride];
+
+    public long Value
+    {
+        get
+        {
+            long sum = 0;
+            for (int cell = 1; cell <= CellCount; cell++) sum += Interlocked.Read(ref _cells[cell * Stride]);
+            return sum;
+        }
+    }
+
+    public void Add(long count) =>
+        Interlocked.Add(ref _cells[((Thread.GetCurrentProcessorId() & (CellCount - 1)) + 1) * Stride], count);
+}

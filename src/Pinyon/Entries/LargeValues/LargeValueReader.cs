@@ -1,0 +1,137 @@
+using Pinyon.Store;
+
+namespace Pinyon.Entries.LargeValues;
+
+/// <summary>
+/// Opens large values as streams that read directly from the store, and manages the limited amount of memory that can
+/// be pinned.
+/// </summary>
+internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
+{
+    // The store limits pinned memory, and a client can read slowly, even deliberately. So that no caller has to wait
+    // for a slow reader, the oldest streams are unpinned until the new value fits. An unpinned stream continues while
+    // its entry is unchanged, and fails if the entry is replaced. Values that are being sent to replicas, and previous
+    // values that updates return, are never unpinned early.
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<PinnedValueStream> _pinned = [];
+
+    /// <summary>The queue of callers that are waiting to pin a value.</summary>
+    public PinWaitQueue Queue { get; } = new(time);
+
+    /// <summary>
+    /// Opens a key's value as a stream, without waiting. The value is pinned if possible, but can be unpinned later to
+    /// make space for other readers.
+    /// </summary>
+    /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
+    public EntryLookupResult Open(in CacheKey key)
+    {
+        if (TryOpenPinned(key, out EntryLookupResult lookup))
+        {
+            if (lookup.Stream is not PinnedValueStream stream) return lookup;
+            // No other thread has the stream yet, so it cannot be closed before this callback is set.
+            stream.Closed = OnStreamClosed;
+            lock (_lock) stream.ListNode = _pinned.AddLast(stream);
+            return lookup;
+        }
+
+        lookup = reader.Locate(key, out EntryInfo info, out int valueOffset);
+        return lookup.State is EntryState.Found
+            ? lookup with { Stream = new PinnedValueStream(reader, key, info, valueOffset) }
+            : lookup;
+    }
+
+    /// <summary>
+    /// Opens a key's value as a stream that stays pinned until it is disposed, so that the value remains readable after
+    /// the entry is replaced.
+    /// </summary>
+    /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
+    public bool TryOpenPinned(in CacheKey key, out EntryLookupResult lookup)
+    {
+        EntryPin? pin;
+        int valueOffset;
+        while (!reader.TryPin(key, out lookup, out pin, out valueOffset))
+        {
+            if (!UnpinOldest()) return false;
+        }
+
+        if (pin is not null) lookup = lookup with { Stream = CreateStream(key, pin, valueOffset) };
+        else Queue.SignalRelease(); // An invalid or stale entry may have been pinned briefly, so wake any waiter.
+        return true;
+    }
+
+    /// <summary>
+    /// Pins a key's stored entry, even if it is invalidated or stale, and waits while the limit on pinned memory is
+    /// reached.
+    /// </summary>
+    /// <param name="key">The key of the entry to pin.</param>
+    /// <param name="timeout">The maximum time to wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The pinned entry, or null if the wait timed out.</returns>
+    public async ValueTask<PinnedEntry?> PinEntryAsync(
+        CacheKey key, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (TryPinEntry(key, out PinnedEntry? entry)) return entry;
+
+        bool isPinned = await Queue.WaitAsync(() => TryPinEntry(key, out entry), timeout, cancellationToken);
+        return isPinned ? entry : null;
+    }
+
+    /// <summary>
+    /// Pins an entry's raw bytes for a short operation, unpinning the oldest streams if necessary. Never waits.
+    /// </summary>
+    /// <inheritdoc cref="EntryReader.TryPinStored"/>
+    public bool TryPin(in CacheKey key, out EntryPin? pin, out byte[] prefix)
+    {
+        while (!reader.TryPinStored(key, out pin, out prefix))
+        {
+            if (!UnpinOldest()) return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Releases a pin that <see cref="TryPin"/> returned, and wakes the next waiter.</summary>
+    public void Release(EntryPin pin)
+    {
+        pin.Dispose();
+        Queue.SignalRelease();
+    }
+
+    private bool TryPinEntry(in CacheKey key, out PinnedEntry? entry)
+    {
+        entry = null;
+        if (!TryPin(key, out EntryPin? pin, out byte[] prefix)) return false;
+        int valueOffset = prefix.Length > 0 ? EntryPrefix.Read(prefix).Length : 0;
+        entry = pin is null
+            ? new PinnedEntry(default, [], null)
+            : new PinnedEntry(pin.Info, prefix, CreateStream(key, pin, valueOffset));
+        return true;
+    }
+
+    private PinnedValueStream CreateStream(in CacheKey key, EntryPin pin, int valueOffset) =>
+        new(reader, key, pin.Info, valueOffset) { Pin = pin, Closed = _ => Queue.SignalRelease() };
+
+    private bool UnpinOldest()
+    {
+        PinnedValueStream? oldest;
+        lock (_lock)
+        {
+            oldest = _pinned.First?.Value;
+            if (oldest is not null) _pinned.RemoveFirst();
+        }
+
+        oldest?.Unpin();
+        return oldest is not null;
+    }
+
+    private void OnStreamClosed(PinnedValueStream stream)
+    {
+        lock (_lock)
+        {
+            if (stream.ListNode?.List is not null) _pinned.Remove(stream.ListNode);
+        }
+
+        Queue.SignalRelease();
+    }
+}

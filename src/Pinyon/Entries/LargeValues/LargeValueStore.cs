@@ -1,0 +1,91 @@
+using Pinyon.Store;
+
+namespace Pinyon.Entries.LargeValues;
+
+/// <summary>
+/// Combines the reader and the writer of a group's large values, and modifies large values without copying them out of
+/// the store.
+/// </summary>
+internal sealed class LargeValueStore
+{
+    /// <summary>Links the wait queues of the reader and the writer, which share one memory limit.</summary>
+    /// <param name="reader">Pins and streams large values.</param>
+    /// <param name="writer">Receives large values into the store.</param>
+    public LargeValueStore(LargeValueReader reader, LargeValueWriter writer)
+    {
+        Reader = reader;
+        Writer = writer;
+        reader.Queue.Companion = writer.Queue;
+        writer.Queue.Companion = reader.Queue;
+    }
+
+    public LargeValueReader Reader { get; }
+
+    public LargeValueWriter Writer { get; }
+
+    /// <summary>
+    /// Builds an uncommitted copy of a value with <paramref name="bytes"/> written at <paramref name="offset"/>. The
+    /// unchanged parts are copied within the store.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="version">The version of the value to modify, or 0 if the key has no entry.</param>
+    /// <param name="prefix">The encoded entry prefix of the new value, or an empty span.</param>
+    /// <param name="offset">The position at which to write. A gap after the old value is filled with zeros.</param>
+    /// <param name="bytes">The bytes to write.</param>
+    /// <returns>
+    /// The uncommitted entry, which the caller must release through <see cref="Writer"/>. Null if the store has no
+    /// space for both values, or if the entry's version has changed.
+    /// </returns>
+    public UncommittedEntry? TryWriteRange(
+        in CacheKey key, ulong version, ReadOnlySpan<byte> prefix, long offset, ReadOnlySpan<byte> bytes)
+    {
+        EntryPin? old = null;
+        byte[] oldPrefix = [];
+        if (version != 0 && (!Reader.TryPin(key, out old, out oldPrefix) || old is null)) return null;
+        try
+        {
+            if (old is not null && old.Info.Version != version) return null;
+
+            int start = oldPrefix.Length > 0 ? EntryPrefix.Read(oldPrefix).Length : 0;
+            long oldLength = old is null ? 0 : old.Info.Length - start;
+            long endOffset = offset + bytes.Length;
+            long length = prefix.Length + Math.Max(oldLength, endOffset);
+            if (length > StoreOptions.MaxValueBytesLimit) return null;
+            if (Writer.TryReserve(key, length) is not { } uncommitted) return null;
+
+            uncommitted.Append(prefix);
+            Copy(old, start, Math.Min(offset, oldLength), uncommitted);
+            for (long gap = offset - oldLength; gap > 0;) gap -= AppendZeros(uncommitted, gap);
+            uncommitted.Append(bytes);
+            Copy(old, start + endOffset, oldLength - endOffset, uncommitted);
+            return uncommitted;
+        }
+        finally
+        {
+            if (old is not null) Reader.Release(old);
+        }
+    }
+
+    private static void Copy(EntryPin? pin, long start, long count, UncommittedEntry uncommitted)
+    {
+        for (int i = 0; count > 0; i++)
+        {
+            ReadOnlySpan<byte> segment = pin!.Segments[i].Span;
+            int skipped = (int)Math.Min(start, segment.Length);
+            start -= skipped;
+            segment = segment[skipped..];
+            segment = segment[..(int)Math.Min(count, segment.Length)];
+            uncommitted.Append(segment);
+            count -= segment.Length;
+        }
+    }
+
+    private static int AppendZeros(UncommittedEntry uncommitted, long maxBytes)
+    {
+        Span<byte> buffer = uncommitted.GetMemory().Span;
+        buffer = buffer[..(int)Math.Min(maxBytes, buffer.Length)];
+        buffer.Clear();
+        uncommitted.Advance(buffer.Length);
+        return buffer.Length;
+    }
+}

@@ -1,0 +1,74 @@
+using System.Runtime.InteropServices;
+
+namespace Pinyon.Loading.Leases;
+
+/// <summary>
+/// The load lease of one key: the lease tokens that have been granted to callers, and their expiration times. Callers
+/// must hold <see cref="Lock"/>, and pass in the current time.
+/// </summary>
+/// <param name="loadTimeout">The load timeout in milliseconds, after which a second caller may be granted a token.</param>
+internal sealed class LoadLease(long loadTimeout)
+{
+    // A lease token is the version that the loaded entry will have. The next caller gets a token when the previous
+    // token is in one of these states:
+    //
+    //   released    The holder's factory failed or was cancelled.
+    //   expired     The token was not renewed for two seconds, because the holder died or never received it.
+    //   timed out   The token is still being renewed, but the load timeout has passed. It stays valid, because the
+    //               slow load may still finish first. At most two tokens are valid at once, to protect a slow origin.
+
+    /// <summary>The time after which a lease token expires unless its holder renews it, in milliseconds.</summary>
+    public const long RenewalTimeout = 2000;
+
+    private const int MaxTokens = 2;
+
+    private readonly List<LeaseToken> _tokens = new(MaxTokens);
+
+    public Lock Lock { get; } = new();
+
+    /// <summary>
+    /// Completes with the release flags when the lease is released or revoked, so that waiting callers try again. Their
+    /// continuations run on the completing thread.
+    /// </summary>
+    public TaskCompletionSource<LoadLeaseFlags> Changed { get; set; } = new();
+
+    /// <summary>
+    /// Whether the lease has been revoked and removed from its table, which invalidates all its tokens.
+    /// </summary>
+    public bool IsRevoked { get; set; }
+
+    /// <summary>
+    /// The latest expiration time among the lease's tokens, which may be in the past, or 0 if the lease has no tokens.
+    /// </summary>
+    public long ExpiresAt => _tokens.Select(static token => token.ExpiresAt).DefaultIfEmpty().Max();
+
+    /// <summary>Removes expired tokens, and returns the earliest time at which another token can be granted.</summary>
+    public long GetNextGrantTime(long now)
+    {
+        _tokens.RemoveAll(token => token.ExpiresAt <= now);
+        return _tokens switch
+        {
+            [] => now,
+            [var only] => Math.Min(only.ExpiresAt, only.TimesOutAt),
+            _ => _tokens.Min(static token => token.ExpiresAt),
+        };
+    }
+
+    public void Grant(ulong version, long now) => _tokens.Add(new LeaseToken(version, now + RenewalTimeout, now + loadTimeout));
+
+    public bool HasToken(ulong version) => !IsRevoked && _tokens.Exists(token => token.Version == version);
+
+    /// <summary>Renews the lease token <paramref name="version"/>, which must belong to this lease.</summary>
+    /// <returns>True if the load is still within the load timeout.</returns>
+    public bool Renew(ulong version, long now)
+    {
+        int index = _tokens.FindIndex(token => token.Version == version);
+        _tokens[index] = _tokens[index] with { ExpiresAt = now + RenewalTimeout };
+        return now < _tokens[index].TimesOutAt;
+    }
+
+    public void Release(ulong version) => _tokens.RemoveAll(token => token.Version == version);
+
+    [StructLayout(LayoutKind.Auto)]
+    private readonly record struct LeaseToken(ulong Version, long ExpiresAt, long TimesOutAt);
+}

@@ -1,0 +1,204 @@
+using System.Collections.Concurrent;
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Timing;
+
+namespace Pinyon.Loading.Leases;
+
+/// <summary>
+/// Provides cluster-wide single flight for factories that run in the caller's process. The key's owner grants a load
+/// lease to one caller, and the other callers wait for that caller's value.
+/// </summary>
+/// <param name="reader">Reads the group's entries.</param>
+/// <param name="loadTimeout">The load timeout, after which a second caller may be granted a lease for the key.</param>
+/// <param name="maxBytes">
+/// The memory limit for all leases, in bytes. Above it, requests for new leases are rejected as busy.
+/// </param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks.</param>
+internal sealed class LoadLeaseTable(
+    EntryReader reader, TimeSpan loadTimeout, long maxBytes, ViewPublisher views, NodeContext node)
+{
+    // The protocol, with two callers A and B:
+    //
+    //   A                               owner                          B
+    //   acquire ──────────────────────► granted: lease token 7
+    //   runs its factory                B waits ◄───────────────────── acquire
+    //   renew 7, twice a second ──────►
+    //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
+    //
+    // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and tag
+    // removals revoke no leases: their watermarks are above the lease token, and so invalidate exactly the affected
+    // values.
+    //
+    // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
+
+    /// <summary>
+    /// A special expected version with which a caller acquires a load lease even if the key already has an entry.
+    /// </summary>
+    public const ulong AnyVersion = ulong.MaxValue;
+
+    /// <summary>The estimated memory used by one load lease, in bytes, not counting its key.</summary>
+    private const int BytesPerLease = 512;
+
+    /// <summary>
+    /// The time in milliseconds for which a caller that has stopped renewing its lease can still store its value,
+    /// unless another caller acquires the lease.
+    /// </summary>
+    private const long RetentionMilliseconds = 10_000;
+
+    private readonly ConcurrentDictionary<CacheKey, LoadLease> _leases = new();
+    private long _bytes;
+
+    /// <summary>
+    /// The load timeout in milliseconds. After it, a second caller may be granted a lease for the same key.
+    /// </summary>
+    public long LoadTimeoutMilliseconds { get; } = ExpirationPolicy.ToMilliseconds(loadTimeout);
+
+    /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
+    public LoadLease? Find(in CacheKey key) => Volatile.Read(ref _bytes) == 0 ? null : _leases.GetValueOrDefault(key);
+
+    /// <summary>
+    /// Handles a request to acquire, renew or release a load lease. An acquire request waits, up to the time in its
+    /// header, while another caller holds the lease.
+    /// </summary>
+    public async ValueTask<PeerResult> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        PeerItem item = request.Items[0];
+        long waitUntil = node.Time.Now + request.Header.WaitMilliseconds;
+        for (LoadLeaseFlags releaseFlags = LoadLeaseFlags.None; ;)
+        {
+            if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+            if (request.Operation is PeerOperation.RenewLoadLease) return new PeerResult(Renew(item));
+            if (request.Operation is PeerOperation.ReleaseLoadLease) return new PeerResult(Release(item));
+            LoadLeaseFlags flags = releaseFlags & LoadLeaseFlags.Failed;
+            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } answer) return answer;
+            if (releaseFlags.HasFlag(LoadLeaseFlags.ReleaseAllWaiters)) return new PeerResult(PeerStatus.LoadLeaseGranted);
+
+            long now = node.Time.Now;
+            if (now >= waitUntil) return new PeerResult(PeerStatus.NotFound);
+            var wait = TimeSpan.FromMilliseconds(Math.Max(0, Math.Min(waitUntil, availableAt) - now));
+            bool hasChanged = await changed.CompletesWithinAsync(wait, node.TimeProvider, cancellationToken);
+            releaseFlags = hasChanged ? await changed : LoadLeaseFlags.None;
+        }
+    }
+
+    /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
+    /// <returns>The signal that wakes the waiting callers. Complete it after releasing the lock.</returns>
+    public TaskCompletionSource<LoadLeaseFlags> RevokeLocked(in CacheKey key, LoadLease lease)
+    {
+        lease.IsRevoked = true;
+        if (_leases.TryRemove(new(key, lease))) Interlocked.Add(ref _bytes, -SizeOf(key));
+        return lease.Changed;
+    }
+
+    /// <summary>
+    /// Releases a caller's lease token without storing a value, and wakes the waiting callers so that one of them can
+    /// acquire the lease.
+    /// </summary>
+    /// <returns>"Found" if no write or invalidation has superseded the caller's load; otherwise "not found".</returns>
+    public PeerStatus Release(in PeerItem item)
+    {
+        if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
+        TaskCompletionSource<LoadLeaseFlags> changed;
+        lock (lease.Lock)
+        {
+            if (!lease.HasToken(item.ExpectedVersion)) return PeerStatus.NotFound;
+            lease.Release(item.ExpectedVersion);
+            changed = lease.Changed;
+            lease.Changed = new TaskCompletionSource<LoadLeaseFlags>();
+            if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+        }
+
+        changed.TrySetResult((LoadLeaseFlags)item.Flags);
+        byte[] tags = item.Tags.IsDefaultOrEmpty ? [] : TagList.Encode(item.Tags);
+        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, tags);
+        return isCurrent ? PeerStatus.Found : PeerStatus.NotFound;
+    }
+
+    /// <summary>Revokes the load lease of a key that was just written, if the key has a lease.</summary>
+    public void Revoke(in CacheKey key)
+    {
+        if (Find(key) is { } lease) RevokeIf(key, lease, static (_, _) => true);
+    }
+
+    /// <summary>
+    /// Revokes the load leases of all keys that match a predicate, such as keys that this node no longer owns.
+    /// </summary>
+    public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((key, _) => predicate(key));
+
+    /// <summary>Removes the load leases whose holders stopped renewing them more than ten seconds ago.</summary>
+    public void Tick()
+    {
+        if (Volatile.Read(ref _bytes) > 0) RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
+    }
+
+    private static int SizeOf(in CacheKey key) => BytesPerLease + key.Bytes.Length;
+
+    /// <summary>Makes one attempt to acquire the load lease for a key.</summary>
+    /// <returns>
+    /// The result for the caller, or null if the caller must wait until <paramref name="changed"/> completes or until
+    /// the time <paramref name="availableAt"/>, and then try again.
+    /// </returns>
+    private PeerResult? TryAcquire(in PeerItem item, LoadLeaseFlags flags, out Task<LoadLeaseFlags> changed, out long availableAt)
+    {
+        changed = Task.FromResult(LoadLeaseFlags.None);
+        availableAt = 0;
+        if ((Find(item.Key) ?? Add(item.Key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
+        lock (lease.Lock)
+        {
+            if (lease.IsRevoked) return null;
+
+            // Check the store again under the lease's lock: another caller's load has either stored its value by now,
+            // or still holds its lease token.
+            EntryLookupResult lookup = reader.Peek(item.Key, out _);
+            if (lookup.VisibleVersion != 0 && lookup.Version != item.ExpectedVersion && item.ExpectedVersion != AnyVersion)
+            {
+                if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+                return new PeerResult(PeerStatus.Found);
+            }
+
+            long now = node.Time.Now;
+            changed = lease.Changed.Task;
+            availableAt = lease.GetNextGrantTime(now);
+            if (availableAt > now) return null;
+            ulong leaseToken = node.Clock.Next(lookup.Version);
+            lease.Grant(leaseToken, now);
+            if (lookup.VisibleVersion != 0) flags |= LoadLeaseFlags.HasEntry;
+            return new PeerResult(PeerStatus.LoadLeaseGranted, Flags: (uint)flags, Version: leaseToken);
+        }
+    }
+
+    private LoadLease? Add(in CacheKey key)
+    {
+        // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
+        var created = new LoadLease(LoadTimeoutMilliseconds);
+        bool fits = Interlocked.Add(ref _bytes, SizeOf(key)) <= maxBytes;
+        LoadLease? lease = fits ? _leases.GetOrAdd(new CacheKey(key.Bytes.ToArray()), created) : null;
+        if (lease != created) Interlocked.Add(ref _bytes, -SizeOf(key));
+        return lease;
+    }
+
+    private PeerStatus Renew(in PeerItem item)
+    {
+        if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
+        lock (lease.Lock)
+        {
+            if (!lease.HasToken(item.ExpectedVersion)) return PeerStatus.NotFound;
+            return lease.Renew(item.ExpectedVersion, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.Found;
+        }
+    }
+
+    private void RevokeWhere(Func<CacheKey, LoadLease, bool> predicate)
+    {
+        foreach ((CacheKey key, LoadLease lease) in _leases) RevokeIf(key, lease, predicate);
+    }
+
+    private void RevokeIf(CacheKey key, LoadLease lease, Func<CacheKey, LoadLease, bool> predicate)
+    {
+        TaskCompletionSource<LoadLeaseFlags>? changed;
+        lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
+        changed?.TrySetResult(LoadLeaseFlags.None);
+    }
+}

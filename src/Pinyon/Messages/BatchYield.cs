@@ -1,0 +1,24 @@
+namespace Pinyon.Messages;
+
+/// <summary>Lets a loop over the items of a large request yield its thread after every 256 items.</summary>
+/// <remarks>
+/// One request can have 100,000 items. Yielding frees the thread for other work, including reading the peer connection,
+/// which detects that the caller has cancelled or disconnected. The loop can then stop early.
+/// </remarks>
+internal static class BatchYield
+{
+    private const int ItemsPerYield = 256;
+
+    /// <summary>
+    /// Returns whether the loop should yield after processing the item at index <paramref name="index"/>.
+    /// </summary>
+    public static bool IsDueAfter(int index) => index % ItemsPerYield == ItemsPerYield - 1;
+
+    /// <summary>Yields the thread to other queued work.</summary>
+    /// <returns>True if the request has been cancelled.</returns>
+    public static async ValueTask<bool> YieldAsync(CancellationToken cancellationToken)
+    {
+        await Task.Yield();
+        return cancellationToken.IsCancellationRequested;
+    }
+}

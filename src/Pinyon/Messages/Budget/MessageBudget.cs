@@ -1,0 +1,182 @@
+namespace Pinyon.Messages.Budget;
+
+/// <summary>
+/// Limits the total size of the large messages that are in memory at one time. A message reserves its length before it
+/// is allocated, and waits in a queue if the bytes do not fit.
+/// </summary>
+/// <param name="capacity">
+/// The maximum total size in bytes. A single message may exceed it when nothing else is reserved.
+/// </param>
+/// <param name="time">The clock for timeouts.</param>
+internal sealed class MessageBudget(long capacity, TimeProvider time)
+{
+    /// <summary>
+    /// Messages up to this length in bytes do not count against the budget. The limits on requests and connections
+    /// already bound their number, and they should not wait behind large messages.
+    /// </summary>
+    public const int MaxUncountedBytes = 64 << 10;
+
+    /// <summary>The upper bound for wait timeouts, because timers do not accept arbitrarily long durations.</summary>
+    private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
+
+    /// <summary>How long a transfer may stall before it is aborted to free the budget for waiting messages.</summary>
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+
+    // The stalled transfers, oldest first. A periodic check aborts one of them for each waiting message. Clients that
+    // deliberately stop reading therefore delay others only briefly, and slow clients are tolerated as long as the
+    // budget has free bytes.
+    private readonly LinkedList<BudgetReservation> _stalled = [];
+    private readonly Lock _lock = new();
+    private readonly BudgetQueue _queue = new(capacity);
+    private long _waited;
+    private long _refused;
+    private ITimer? _stallTimer; // Runs only while messages are waiting.
+
+    public BudgetStatistics Statistics
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return new BudgetStatistics
+                {
+                    Bytes = _queue.ReservedBytes,
+                    PeakBytes = _queue.PeakBytes,
+                    Waiting = _queue.Waiting,
+                    Waited = _waited,
+                    Refused = _refused,
+                };
+            }
+        }
+    }
+
+    /// <summary>
+    /// Reserves bytes without waiting. Returns null if the bytes do not fit or other messages are already waiting.
+    /// </summary>
+    public BudgetReservation? TryReserve(long bytes)
+    {
+        if (bytes <= MaxUncountedBytes) return BudgetReservation.None;
+        lock (_lock) return _queue.TryReserve(bytes) ? new BudgetReservation(this, bytes) : null;
+    }
+
+    /// <summary>Reserves bytes for a message, waiting until they fit.</summary>
+    /// <param name="bytes">The length of the message.</param>
+    /// <param name="timeout">The maximum time to wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The reservation, or null if the wait timed out.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled. Nothing is reserved.</exception>
+    public ValueTask<BudgetReservation?> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        return TryReserve(bytes) is { } reservation
+            ? new ValueTask<BudgetReservation?>(reservation)
+            : WaitAsync(bytes, timeout, cancellationToken);
+    }
+
+    internal void Release(long bytes)
+    {
+        lock (_lock)
+        {
+            _queue.Release(bytes);
+            AdmitLocked();
+        }
+    }
+
+    internal void AddStalled(BudgetReservation reservation)
+    {
+        lock (_lock)
+        {
+            if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
+            reservation.StalledSince = time.GetTimestamp();
+            _stalled.AddLast(reservation.StalledNode);
+        }
+    }
+
+    internal void RemoveStalled(BudgetReservation reservation)
+    {
+        lock (_lock)
+        {
+            if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
+        }
+    }
+
+    /// <summary>
+    /// Aborts transfers that have been stalled for at least <see cref="StallTimeout"/>, at most one for each waiting
+    /// message.
+    /// </summary>
+    private void AbortStalled()
+    {
+        List<BudgetReservation> toAbort = [];
+        lock (_lock)
+        {
+            while (toAbort.Count < _queue.Waiting && _stalled.First?.Value is { } oldest
+                && time.GetElapsedTime(oldest.StalledSince) >= StallTimeout)
+            {
+                _stalled.RemoveFirst();
+                toAbort.Add(oldest);
+            }
+
+            if (_queue.Waiting == 0)
+            {
+                _stallTimer?.Dispose();
+                _stallTimer = null;
+            }
+        }
+
+        foreach (BudgetReservation reservation in toAbort) reservation.Abort();
+    }
+
+    private async ValueTask<BudgetReservation?> WaitAsync(
+        long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var waiter = new BudgetWaiter(bytes);
+        TimeSpan limit = timeout < TimeSpan.Zero || timeout > MaxTimeout ? MaxTimeout : timeout;
+        Task admitted;
+        lock (_lock)
+        {
+            // Try to admit the waiter immediately, because bytes may have been released since the first attempt.
+            _queue.Enqueue(waiter);
+            _waited++;
+            AdmitLocked();
+            admitted = waiter.Admitted.WaitAsync(limit, time, cancellationToken);
+            _stallTimer ??= time.CreateTimer(
+                static budget => ((MessageBudget)budget!).AbortStalled(), this, CheckInterval, CheckInterval);
+        }
+
+        try
+        {
+            await admitted;
+        }
+        catch (TimeoutException)
+        {
+            if (TryRemoveWaiter(waiter, timedOut: true)) return null;
+        }
+        catch (OperationCanceledException)
+        {
+            if (!TryRemoveWaiter(waiter, timedOut: false)) Release(bytes);
+            throw;
+        }
+
+        return new BudgetReservation(this, bytes);
+    }
+
+    /// <summary>Removes a waiter that timed out or was cancelled from the queue.</summary>
+    /// <returns>False if the waiter was admitted in the meantime, so that its bytes are already reserved.</returns>
+    private bool TryRemoveWaiter(BudgetWaiter waiter, bool timedOut)
+    {
+        lock (_lock)
+        {
+            if (!_queue.Remove(waiter)) return false;
+            _refused += timedOut ? 1 : 0;
+            AdmitLocked();
+            return true;
+        }
+    }
+
+    private void AdmitLocked()
+    {
+        while (_queue.AdmitNext() is { } next) next.Admit();
+    }
+}

@@ -1,0 +1,82 @@
+namespace Pinyon.Messages.Budget;
+
+/// <summary>
+/// The message budgets of a process, which limit the memory used by large messages between members. Sent and received
+/// requests and replies each have a separate budget, to prevent deadlocks.
+/// </summary>
+internal sealed class MessageBudgets
+{
+    // A message can wait for budget on one node while it holds budget on another. With a single budget, two nodes could
+    // therefore deadlock. Instead there are four, and a request acquires them in a fixed order:
+    //
+    //   calling node                      owner                     calling node
+    //   requests sent ──► requests received ──► replies sent ──► replies received
+    //
+    // A request acquires each budget at most once, from left to right. A holder of the last budget never waits for
+    // another member: it releases its bytes when the reply has been passed to the caller, or when a client of this node
+    // has read it. So the waits cannot form a cycle. Requests that an owner sends while it handles a request
+    // (invalidations and lease renewals) use no budget.
+    //
+    // A large value arrives in chunks, and only its unread part counts against the budget for received replies. If the
+    // caller needs the whole value in memory, the value's length is reserved in the reassembly budget, which comes last
+    // in the order.
+
+    private const int Count = 4;
+
+    /// <summary>Creates the budgets.</summary>
+    /// <param name="bytes">
+    /// The total size of the four request and reply budgets. Each gets a quarter, and <see cref="Reassembly"/> gets an
+    /// additional quarter.
+    /// </param>
+    /// <param name="time">The clock for timeouts.</param>
+    public MessageBudgets(long bytes, TimeProvider time)
+    {
+        long bytesPerBudget = bytes / Count;
+        RequestsSent = new MessageBudget(bytesPerBudget, time);
+        RequestsReceived = new MessageBudget(bytesPerBudget, time);
+        RepliesSent = new MessageBudget(bytesPerBudget, time);
+        RepliesReceived = new MessageBudget(bytesPerBudget, time);
+        Reassembly = new MessageBudget(bytesPerBudget, time);
+    }
+
+    /// <summary>
+    /// Budgets without a limit, for transports that do not buffer messages and for messages that must never wait.
+    /// </summary>
+    public static MessageBudgets Unbounded { get; } = new(long.MaxValue, TimeProvider.System);
+
+    /// <summary>
+    /// The budget for this node's outgoing requests, held from before a request is encoded until it has been sent.
+    /// </summary>
+    public MessageBudget RequestsSent { get; }
+
+    /// <summary>
+    /// The budget for requests from other members, held from when a request's length is known until the request has
+    /// been executed.
+    /// </summary>
+    public MessageBudget RequestsReceived { get; }
+
+    /// <summary>
+    /// The budget for replies to other members, held from before the values are copied until the reply has been sent.
+    /// </summary>
+    public MessageBudget RepliesSent { get; }
+
+    /// <summary>
+    /// The budget for replies from other members, held from when a reply's length is known until the reply is passed to
+    /// the caller.
+    /// </summary>
+    public MessageBudget RepliesReceived { get; }
+
+    /// <summary>
+    /// The budget for reassembling large values from other members in memory, held until the value is returned to the
+    /// local caller.
+    /// </summary>
+    public MessageBudget Reassembly { get; }
+
+    public MessageStatistics Statistics => new()
+    {
+        RequestsSent = RequestsSent.Statistics,
+        RequestsReceived = RequestsReceived.Statistics,
+        RepliesSent = RepliesSent.Statistics,
+        RepliesReceived = RepliesReceived.Statistics,
+    };
+}

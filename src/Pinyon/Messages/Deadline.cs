@@ -1,0 +1,44 @@
+namespace Pinyon.Messages;
+
+/// <summary>The point in time by which a request must be answered, measured on the monotonic clock.</summary>
+internal readonly struct Deadline
+{
+    private static readonly TimeSpan MaxReplyReserve = TimeSpan.FromMilliseconds(100);
+
+    private readonly TimeProvider _time;
+    private readonly long _start;
+    private readonly TimeSpan _timeout;
+
+    private Deadline(TimeProvider time, TimeSpan timeout)
+    {
+        _time = time;
+        _start = time.GetTimestamp();
+        _timeout = timeout;
+    }
+
+    /// <summary>The time left until the deadline, or zero if the deadline has passed.</summary>
+    public TimeSpan Remaining
+    {
+        get
+        {
+            TimeSpan remaining = _timeout - _time.GetElapsedTime(_start);
+            return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+        }
+    }
+
+    /// <summary>
+    /// How long the key's owner may wait on behalf of the request: <see cref="Remaining"/> minus 10 percent (at most
+    /// 100 ms). The reserve gives a "timed out" reply time to reach the caller before the deadline.
+    /// </summary>
+    public TimeSpan WaitTimeout
+    {
+        get
+        {
+            TimeSpan remaining = Remaining;
+            TimeSpan tenth = remaining / 10;
+            return remaining - (tenth < MaxReplyReserve ? tenth : MaxReplyReserve);
+        }
+    }
+
+    public static Deadline After(TimeSpan timeout, TimeProvider time) => new(time, timeout);
+}

@@ -1,0 +1,21 @@
+namespace Pinyon.Messages;
+
+/// <summary>
+/// The invalidation watermarks of one group. An entry whose version is at or below its watermark has been cleared and
+/// must not be returned.
+/// </summary>
+/// <param name="Group">The group's name.</param>
+/// <param name="All">The watermark for all entries of the group, or zero if there is none.</param>
+/// <param name="OtherTags">
+/// The watermark for tags that are not tracked individually in <paramref name="Tags"/>, or zero if there is none.
+/// </param>
+/// <param name="Tags">The watermarks of individual tags, keyed by the tag's hash.</param>
+internal sealed record GroupWatermarks(
+    string Group, ulong All, ulong OtherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> Tags)
+{
+    /// <summary>
+    /// The maximum number of tag watermarks in one message (512 KB). A group with more tags is sent in several
+    /// messages.
+    /// </summary>
+    public const int MaxTags = 32_768;
+}

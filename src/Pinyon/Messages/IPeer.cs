@@ -1,0 +1,22 @@
+namespace Pinyon.Messages;
+
+/// <summary>
+/// A client for sending requests to one other cluster member. Disposing the client closes its connections.
+/// </summary>
+internal interface IPeer : IDisposable
+{
+    /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
+    /// <exception cref="PeerException">
+    /// No valid reply arrived. <see cref="PeerException.Failure"/> gives the reason.
+    /// </exception>
+    /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
+    ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Closes the connections and fails pending requests as <see cref="PeerFailure.Unreachable"/>. The default
+    /// implementation does nothing, which suits peers that have no connections.
+    /// </summary>
+    void IDisposable.Dispose()
+    {
+    }
+}

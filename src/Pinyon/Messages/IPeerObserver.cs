@@ -1,0 +1,39 @@
+namespace Pinyon.Messages;
+
+/// <summary>
+/// Receives notifications when a connection to a member opens and when a request to that member completes. The observer
+/// is notified before the request's caller resumes.
+/// </summary>
+/// <remarks>Methods run on the thread that detected the event, and must not block or throw.</remarks>
+internal interface IPeerObserver
+{
+    /// <summary>
+    /// This node's name, run ID, clock and protocol versions, which are sent when connecting to the member.
+    /// </summary>
+    PeerHello Hello { get; }
+
+    /// <summary>
+    /// This node's invalidation watermarks for each group. They are sent to the member before the first request, so
+    /// that the member learns of clears that it missed.
+    /// </summary>
+    IEnumerable<GroupWatermarks> Watermarks => [];
+
+    /// <summary>
+    /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
+    /// connection.
+    /// </summary>
+    void OnConnected(PeerHello hello);
+
+    /// <summary>
+    /// Called with the invalidation watermarks of one group, which the member sends before its first reply.
+    /// </summary>
+    void OnWatermarksReceived(GroupWatermarks watermarks)
+    {
+    }
+
+    /// <summary>Called when the member has replied to a request.</summary>
+    void OnReply(PeerReply reply);
+
+    /// <summary>Called when a request to the member has failed without a valid reply.</summary>
+    void OnFailure(PeerException exception);
+}

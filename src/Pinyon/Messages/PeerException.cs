@@ -1,0 +1,34 @@
+using System.Net.Sockets;
+
+namespace Pinyon.Messages;
+
+/// <summary>Thrown when a request to another cluster member fails without a valid reply.</summary>
+/// <param name="failure">The category of the failure.</param>
+/// <param name="message">A description of what was attempted and why it failed.</param>
+/// <param name="inner">The underlying transport error, if any.</param>
+internal sealed class PeerException(PeerFailure failure, string message, Exception? inner = null)
+    : IOException(message, inner)
+{
+    public PeerFailure Failure { get; } = failure;
+
+    /// <summary>Whether the peer failed to respond in time to a connection attempt or a keep-alive ping.</summary>
+    public bool IsUnresponsive => InnerException is TimeoutException;
+
+    /// <summary>
+    /// Whether the connection was refused. Nothing listens at the peer's address, so its process has exited and cannot
+    /// apply any request that was sent earlier.
+    /// </summary>
+    public bool IsConnectionRefused => InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+
+    /// <summary>
+    /// Whether the failure occurred before a connection was established, so that the peer has certainly not received
+    /// the request.
+    /// </summary>
+    public bool WasNeverSent { get; init; }
+
+    /// <summary>
+    /// Whether the request was sent and the failure occurred while receiving the reply. The peer may have executed the
+    /// request.
+    /// </summary>
+    public bool IsReplyFailure { get; init; }
+}

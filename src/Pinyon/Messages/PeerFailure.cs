@@ -1,0 +1,30 @@
+namespace Pinyon.Messages;
+
+/// <summary>The reason why a request to another member produced no valid reply.</summary>
+internal enum PeerFailure : byte
+{
+    /// <summary>The connection could not be established, or broke before the whole reply had arrived.</summary>
+    Unreachable,
+
+    /// <summary>No reply arrived within the request's timeout.</summary>
+    TimedOut,
+
+    /// <summary>
+    /// The request exceeded this node's or the member's message size limit, or the reply exceeded the member's limit. A
+    /// reply that exceeds this node's limit is reported as <see cref="InvalidMessage"/> instead.
+    /// </summary>
+    TooLarge,
+
+    /// <summary>
+    /// A message was malformed, the other side speaks a different protocol, or the member failed while handling the
+    /// request.
+    /// </summary>
+    InvalidMessage,
+
+    /// <summary>
+    /// The request was rejected because too many requests are queued for the peer, or because either node timed out
+    /// waiting for its message budget. Nothing was changed, unless the budget was needed for the reply (see
+    /// <see cref="PeerException.IsReplyFailure"/>).
+    /// </summary>
+    Busy,
+}

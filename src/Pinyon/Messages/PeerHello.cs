@@ -1,0 +1,21 @@
+namespace Pinyon.Messages;
+
+/// <summary>
+/// The identity, clock and supported protocol versions that a member announces when a connection opens.
+/// </summary>
+/// <param name="Name">The member's name, or empty if unknown.</param>
+/// <param name="RunId">
+/// The member's run ID (<see cref="Member.RunId"/>), which changes with every restart, or zero if unknown.
+/// </param>
+/// <param name="Clock">The member's hybrid logical clock, or zero if unknown.</param>
+internal sealed record PeerHello(string Name, ulong RunId, ulong Clock)
+{
+    /// <summary>An anonymous hello that announces only the current protocol version.</summary>
+    public static PeerHello Unknown { get; } = new("", 0, 0);
+
+    /// <summary>The oldest version of the peer protocol that the member supports.</summary>
+    public int MinVersion { get; init; } = Member.CurrentProtocolVersion;
+
+    /// <summary>The newest version of the peer protocol that the member supports.</summary>
+    public int MaxVersion { get; init; } = Member.CurrentProtocolVersion;
+}

@@ -1,0 +1,94 @@
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using Pinyon.Store;
+
+namespace Pinyon.Messages;
+
+/// <summary>
+/// One key in a request to another member, together with the value and write options if the operation stores a value.
+/// </summary>
+/// <param name="Key">The key with its precomputed hash. Empty for operations on a whole group.</param>
+/// <param name="Value">The value's bytes. Empty if the operation carries no value.</param>
+/// <param name="Flags">The entry's flags, which are stored unchanged.</param>
+/// <param name="TimeToLive">
+/// The time to live in milliseconds, counted from when the request is sent. Zero selects the group's default, which may
+/// be no expiration.
+/// </param>
+/// <param name="When">
+/// The condition that the existing entry must satisfy. Never <see cref="Condition.IfNewer"/>, which only the owner uses
+/// internally.
+/// </param>
+/// <param name="ExpectedVersion">
+/// The version that <see cref="Condition.IfVersion"/> requires or, in a get, the version that the sender already has.
+/// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
+/// </param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct PeerItem(
+    CacheKey Key,
+    ReadOnlyMemory<byte> Value = default,
+    uint Flags = 0,
+    long TimeToLive = 0,
+    Condition When = Condition.Always,
+    ulong ExpectedVersion = 0)
+{
+    /// <summary>The maximum number of tags on one entry.</summary>
+    public const int MaxTags = 16;
+
+    /// <summary>The maximum length of a tag, in bytes.</summary>
+    public const int MaxTagLength = 255;
+
+    private readonly PeerDetail? _detail;
+
+    /// <summary>
+    /// How many milliseconds the entry lives after its last access. Zero selects the group's default, which may be no
+    /// limit.
+    /// </summary>
+    public long TimeToIdle { get; init; }
+
+    /// <summary>
+    /// The tags by which the entry can be invalidated together with other entries. The default value means no tags.
+    /// </summary>
+    public ImmutableArray<ReadOnlyMemory<byte>> Tags { get; init; }
+
+    /// <summary>
+    /// For <see cref="PeerOperation.Replicate"/>, the entry's version and metadata at its owner. For operations that
+    /// are broadcast to all members, the version at or below which entries must be invalidated. Null for other
+    /// operations.
+    /// </summary>
+    public PeerEntryState? State
+    {
+        get => _detail as PeerEntryState;
+        init => _detail = value;
+    }
+
+    /// <summary>The change to apply, if the operation is <see cref="PeerOperation.Update"/>; otherwise null.</summary>
+    public PeerUpdate? Update
+    {
+        get => _detail as PeerUpdate;
+        init => _detail = value;
+    }
+
+    /// <summary>
+    /// The cursor and filter of the scan, if the operation is <see cref="PeerOperation.Scan"/>; otherwise null.
+    /// </summary>
+    public PeerScan? Scan
+    {
+        get => _detail as PeerScan;
+        init => _detail = value;
+    }
+
+    /// <summary>
+    /// A large value that is streamed instead of being held in <see cref="Value"/>. Only a request with a single item
+    /// can have a stream.
+    /// </summary>
+    public ValueStream? Stream { get; init; }
+
+    /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
+    public long Length => Stream?.Length ?? Value.Length;
+
+    /// <summary>
+    /// Whether the key is expected to be read frequently. In a get, the flag means that the sender wants to store the
+    /// entry in its L1 cache.
+    /// </summary>
+    public bool IsHot { get; init; }
+}

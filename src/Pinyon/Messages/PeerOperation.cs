@@ -1,0 +1,119 @@
+namespace Pinyon.Messages;
+
+/// <summary>
+/// The operations that one cluster member can request from another. The numeric values are part of the wire format.
+/// </summary>
+internal enum PeerOperation : byte
+{
+    /// <summary>Looks up keys without calling the loader. A key that is not cached is reported as not found.</summary>
+    Get,
+
+    /// <summary>
+    /// Looks up keys and loads the missing ones, waiting for the loads for up to <see cref="PeerHeader.WaitMilliseconds"/>
+    /// milliseconds.
+    /// </summary>
+    Load,
+
+    /// <summary>Stores a value if the item's condition holds.</summary>
+    Set,
+
+    /// <summary>Removes an entry if the item's condition holds.</summary>
+    Delete,
+
+    /// <summary>
+    /// Invalidates all of the group's entries on the receiver. Broadcast to every member, with a single item that has
+    /// no key.
+    /// </summary>
+    Clear,
+
+    /// <summary>
+    /// Invalidates the receiver's entries that have one of the given tags. Broadcast to every member. Each item's key
+    /// is a tag.
+    /// </summary>
+    RemoveTag,
+
+    /// <summary>Returns an entry's metadata without its value, for diagnostics. Does not call the loader.</summary>
+    Explain,
+
+    /// <summary>
+    /// Sent by an owner to a lease holder to invalidate the near-cache entries for the given keys, or for the whole
+    /// group if the request has no keys.
+    /// </summary>
+    Invalidate,
+
+    /// <summary>
+    /// Sends entries with their versions from an owner to a replica. If the replica already has a higher version of an
+    /// entry, it retains that version.
+    /// </summary>
+    Replicate,
+
+    /// <summary>
+    /// Renews the read lease that lets the sender serve entries from its near cache. The request has no items, and its
+    /// group is ignored.
+    /// </summary>
+    RenewReadLease,
+
+    /// <summary>
+    /// Atomically reads, modifies and writes one entry at its owner. The single item's <see cref="PeerUpdate"/>
+    /// describes the change.
+    /// </summary>
+    Update,
+
+    /// <summary>
+    /// Resets an entry's idle timer and returns its metadata without the value. Does not call the loader.
+    /// </summary>
+    Touch,
+
+    /// <summary>
+    /// Lists or counts one page of the keys that the receiver owns. The single item has a <see cref="PeerScan"/> and no
+    /// key. The result is never <see cref="PeerStatus.Moved"/>.
+    /// </summary>
+    Scan,
+
+    /// <summary>
+    /// Sent by a member that wants to import the slots assigned to it. The reply lists which of those slots the
+    /// receiver currently owns. The single item is an encoded <c>ImportRequest</c>.
+    /// </summary>
+    ImportSlots,
+
+    /// <summary>
+    /// Offers slots to the receiver or, once the receiver has all their entries, transfers their ownership. The single
+    /// item is an encoded <c>MigrationRequest</c>. A receiver that is leaving the cluster declines with
+    /// <see cref="PeerStatus.NotFound"/>.
+    /// </summary>
+    MigrateSlots,
+
+    /// <summary>
+    /// Delivers a message to the receiver's subscribers of a channel. Broadcast to every member; the group is ignored.
+    /// The single item's key is the channel, and its value is the message.
+    /// </summary>
+    Publish,
+
+    /// <summary>
+    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds. The single
+    /// item's <see cref="PeerItem.ExpectedVersion"/> is the version that the sender cannot use. <see cref="PeerStatus.Found"/>
+    /// means that a different version is now cached, and <see cref="PeerStatus.NotFound"/> means that the sender should
+    /// retry.
+    /// </summary>
+    AcquireLoadLease,
+
+    /// <summary>
+    /// Renews a load lease while the sender's factory is running. The single item carries the lease token in
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but
+    /// may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
+    /// </summary>
+    RenewLoadLease,
+
+    /// <summary>
+    /// Releases a load lease without storing a value. The single item carries the entry's tags, and the lease token in
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation occurred
+    /// during the load.
+    /// </summary>
+    ReleaseLoadLease,
+
+    /// <summary>
+    /// Stores the value that the sender has loaded, provided that its load lease is still valid. The single item
+    /// carries the lease token in <see cref="PeerItem.ExpectedVersion"/>.
+    /// </summary>
+    SetWithLoadLease,
+}

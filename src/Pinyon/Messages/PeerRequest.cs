@@ -1,0 +1,26 @@
+namespace Pinyon.Messages;
+
+/// <summary>A request to one member to run one operation on any number of keys of one group.</summary>
+/// <param name="Operation">The operation to run on each item.</param>
+/// <param name="Group">The name of the group that the keys belong to.</param>
+/// <param name="Header">The sender's ring checksum and clock, and the request's time limits.</param>
+/// <param name="Items">The keys and their values. Results are returned in the same order.</param>
+internal sealed record PeerRequest(
+    PeerOperation Operation,
+    string Group,
+    PeerHeader Header,
+    PeerItem[] Items)
+{
+    /// <summary>
+    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before the sender
+    /// stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two attempts suffice
+    /// unless a system clock is being adjusted.
+    /// </summary>
+    public const int MaxDeadlineRejections = 4;
+
+    /// <summary>
+    /// How long the receiver may wait for the message budget when it builds the reply. Set by the transport that
+    /// received the request.
+    /// </summary>
+    public TimeSpan BudgetTimeout { get; set; }
+}

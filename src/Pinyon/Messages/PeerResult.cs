@@ -1,0 +1,98 @@
+namespace Pinyon.Messages;
+
+/// <summary>The result for one item of a request to another member.</summary>
+/// <param name="Status">The outcome of the operation for this item.</param>
+/// <param name="Value">
+/// The value that a read found or an update returned. For <see cref="PeerStatus.LoadFailed"/>, the loader's error
+/// message.
+/// </param>
+/// <param name="Flags">The entry's flags.</param>
+/// <param name="Version">
+/// The entry's current version at the owner, or the version assigned to the write; zero if there is none. For
+/// <see cref="PeerStatus.DeadlineExceeded"/>, the version that the owner's clock would have assigned.
+/// </param>
+/// <param name="TimeToLive">
+/// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.
+/// </param>
+/// <param name="Owner">
+/// For <see cref="PeerStatus.Moved"/>, the key's owner according to the replying member's slot table.
+/// </param>
+internal readonly record struct PeerResult(
+    PeerStatus Status,
+    ReadOnlyMemory<byte> Value = default,
+    uint Flags = 0,
+    ulong Version = 0,
+    long TimeToLive = 0,
+    Member? Owner = null)
+{
+    /// <summary>
+    /// A bit in the <see cref="Flags"/> of a <see cref="PeerStatus.Moved"/> result that redirects to a fallback node;
+    /// the lower bits hold that node's rank. The bit means that all members of lower rank are down or leaving, so the
+    /// redirected request must set <see cref="PeerHeader.IsFinal"/>.
+    /// </summary>
+    public const uint FinalFallbackFlag = 0x100;
+
+    /// <summary>
+    /// The maximum length in bytes of a value that is copied into a message. A larger value is streamed in chunks
+    /// directly from where it is stored.
+    /// </summary>
+    public const int MaxInlineValueLength = 64 << 10;
+
+    private readonly PeerDetail? _detail;
+
+    /// <summary>
+    /// Whether the key is among the most frequently read keys of its owner. Set in results of
+    /// <see cref="PeerOperation.Explain"/>.
+    /// </summary>
+    public bool IsHot { get; init; }
+
+    /// <summary>
+    /// Whether a clear has invalidated the entry, so that an L1 cache may use it only as a fail-safe value.
+    /// </summary>
+    public bool IsExpired { get; init; }
+
+    /// <summary>
+    /// How many milliseconds the caller may serve this entry from its near cache under the read lease, counted from
+    /// when the request was sent. Zero means that the entry must not be stored in the near cache.
+    /// </summary>
+    public long NearCacheMilliseconds { get; init; }
+
+    /// <summary>
+    /// A large value that is streamed instead of being held in <see cref="Value"/>. The recipient must dispose the
+    /// stream. Only the first result of a reply can have one.
+    /// </summary>
+    public ValueStream? Stream { get; init; }
+
+    /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
+    public long Length => Stream?.Length ?? Value.Length;
+
+    /// <summary>
+    /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
+    /// <see cref="PeerOperation.Update"/>; otherwise null.
+    /// </summary>
+    public PeerEntryMetadata? Metadata
+    {
+        get => _detail as PeerEntryMetadata;
+        init => _detail = value;
+    }
+
+    /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
+    public PeerScanPage? Page
+    {
+        get => _detail as PeerScanPage;
+        init => _detail = value;
+    }
+
+    /// <summary>
+    /// Reads <see cref="Stream"/> into memory, and returns a copy of the result that has the bytes in
+    /// <see cref="Value"/>.
+    /// </summary>
+    /// <exception cref="PeerException">The rest of the value could not be received.</exception>
+    public async ValueTask<PeerResult> ReadToEndAsync(CancellationToken cancellationToken)
+    {
+        await using ValueStream stream = Stream!;
+        byte[] value = GC.AllocateUninitializedArray<byte>((int)stream.Length);
+        await stream.FillAsync(value, cancellationToken);
+        return this with { Value = value, Stream = null };
+    }
+}

@@ -1,0 +1,13 @@
+namespace Pinyon.Messages;
+
+/// <summary>The parameters for scanning one page of a member's keys.</summary>
+/// <param name="Cursor">
+/// The cursor: zero for the first page, then <see cref="PeerScanPage.NextCursor"/> of the previous page.
+/// </param>
+/// <param name="Count">
+/// The approximate number of entries to examine, at least 1. The receiver may apply a lower limit.
+/// </param>
+/// <param name="Pattern">The <see cref="KeyPattern"/> that keys must match, or empty to match all keys.</param>
+/// <param name="CountOnly">Whether to return only the number of matching keys instead of the keys.</param>
+internal sealed record PeerScan(
+    ulong Cursor, int Count, ReadOnlyMemory<byte> Pattern = default, bool CountOnly = false) : PeerDetail;

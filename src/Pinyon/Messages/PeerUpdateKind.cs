@@ -1,0 +1,42 @@
+namespace Pinyon.Messages;
+
+/// <summary>The atomic read-modify-write operations that an owner can apply to an entry.</summary>
+/// <remarks>
+/// If the key is missing, operations that store a value create the entry with the item's expiration, tags and flags. An
+/// existing entry retains its own expiration, tags and flags, except that <see cref="GetAndSet"/> replaces the whole
+/// entry.
+/// </remarks>
+internal enum PeerUpdateKind : byte
+{
+    /// <summary>
+    /// Adds a number to a value that is a 64-bit decimal integer, and returns the sum. A missing entry starts from the
+    /// item's value, or from 0 if the item has none.
+    /// </summary>
+    Increment,
+
+    /// <summary>Appends bytes to the value and returns the new length. A missing entry is treated as empty.</summary>
+    Append,
+
+    /// <summary>
+    /// Overwrites part of the value, starting at an offset, and returns the new length. A value that is shorter than
+    /// the offset is padded with zeros.
+    /// </summary>
+    SetRange,
+
+    /// <summary>Stores a value and returns the previous value.</summary>
+    GetAndSet,
+
+    /// <summary>Removes an entry and returns its value.</summary>
+    GetAndRemove,
+
+    /// <summary>Sets the entry's time to live, where zero means no expiration. The time to idle is unchanged.</summary>
+    Expire,
+
+    /// <summary>Sets both the entry's time to live and its time to idle. Zero removes the respective limit.</summary>
+    ExpireAndIdle,
+
+    /// <summary>
+    /// Removes the entry's time to live. Returns <see cref="PeerStatus.ConditionFailed"/> if the entry has none.
+    /// </summary>
+    Persist,
+}

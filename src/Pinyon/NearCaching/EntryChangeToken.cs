@@ -1,0 +1,44 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.NearCaching.Leases;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// A change token that indicates whether an object in an L1 cache still matches the entry at the key's owner.
+/// </summary>
+/// <remarks>
+/// Create the token before requesting the entry. The token is invalid until <see cref="Grant"/> is called.
+/// </remarks>
+/// <param name="keyHash">The hash of the entry's key.</param>
+/// <param name="changeCounters">The group's per-key change counters.</param>
+/// <param name="views">The source of the cluster view. Any view change invalidates the token.</param>
+internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCounters, ViewPublisher views)
+{
+    private readonly long _viewChanges = views.ChangeCount;
+    private readonly long _changeCount = changeCounters.GetCount(keyHash);
+    private HeldLease? _lease;
+    private long _expiresAt;
+
+    /// <summary>Activates the token after the owner has allowed the entry to be cached.</summary>
+    /// <param name="lease">The read lease from the key's owner, or null if this node is the owner.</param>
+    /// <param name="expiresAt">The time at which the token expires, in monotonic milliseconds.</param>
+    public void Grant(HeldLease? lease, long expiresAt)
+    {
+        _lease = lease;
+        _expiresAt = expiresAt;
+    }
+
+    /// <summary>
+    /// Returns whether the cached object may still be served: the token has not expired, neither the key nor the
+    /// cluster view has changed, and the read lease is still held.
+    /// </summary>
+    /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsValid(long now)
+    {
+        if (now >= _expiresAt || changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges) return false;
+        _lease?.MarkUsed(now);
+        return _lease is null || _lease.IsValid(now);
+    }
+}

@@ -1,0 +1,66 @@
+using System.Collections.Concurrent;
+using System.Collections.Frozen;
+using Pinyon.Store;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Tracks which of this node's keys are hot and may therefore be near-cached: keys with a high recent read rate, and
+/// keys that their writer marked as hot.
+/// </summary>
+/// <param name="store">The store that measures the read rates.</param>
+/// <param name="minReadsPerSecond">The minimum reads per second for a hot key. With 0, every key is hot.</param>
+internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
+{
+    /// <summary>The interval between updates of the measured hot keys, in milliseconds.</summary>
+    private const long UpdateInterval = 1000;
+
+    private const int MaxMeasured = 1024;
+    private const int MaxMarked = 1024;
+
+    private readonly Lock _markLock = new();
+    private readonly Queue<KeyValuePair<ulong, long>> _markOrder = new();
+    private readonly ConcurrentDictionary<ulong, long> _marked = new();
+    private FrozenSet<ulong> _measured = [];
+    private long _markSequence;
+    private long _measuredAt = long.MinValue / 2;
+
+    /// <summary>Returns whether a key is hot, either by its read rate or because its writer marked it.</summary>
+    /// <param name="key">The hash of the key.</param>
+    public bool Contains(ulong key) =>
+        minReadsPerSecond <= 0 || _measured.Contains(key) || _marked.ContainsKey(key);
+
+    /// <summary>Updates the set of hot keys from the store's read rates, at most once per second.</summary>
+    public void Tick(long now)
+    {
+        if (now - _measuredAt < UpdateInterval) return;
+        _measuredAt = now;
+        _measured = store.GetHotKeys(MaxMeasured, now)
+            .TakeWhile(key => key.ReadsPerSecond >= minReadsPerSecond)
+            .Select(key => new EntryKey(key.Key.Span).Hash)
+            .ToFrozenSet();
+    }
+
+    /// <summary>Sets or clears a writer's hot mark for a key. Only the 1,024 most recent marks are retained.</summary>
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="isHot">Whether the latest write marked the key as hot.</param>
+    public void Mark(ulong key, bool isHot)
+    {
+        if (_marked.ContainsKey(key) == isHot) return;
+        if (!isHot)
+        {
+            _marked.TryRemove(key, out _);
+            return;
+        }
+
+        lock (_markLock)
+        {
+            var mark = KeyValuePair.Create(key, ++_markSequence);
+            _marked[key] = mark.Value;
+            _markOrder.Enqueue(mark);
+            // Remove the oldest mark. The removal matches the sequence number too, so a key that was marked again
+            // stays.
+            if (_markOrder.Count > MaxMarked) _marked.TryRemove(_markOrder.Dequeue());
+        }
+    }
+}

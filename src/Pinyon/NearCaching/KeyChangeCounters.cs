@@ -1,0 +1,51 @@
+using Pinyon.Entries;
+using Pinyon.Messages;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Per-key change counters for validating L1 objects. A key's counter is incremented before a local write to the key,
+/// and when the key's owner sends an invalidation.
+/// </summary>
+/// <param name="watermarks">
+/// The group's invalidation watermarks. Raising any watermark counts as a change to every key.
+/// </param>
+internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
+{
+    // The node does not know which objects an L1 cache holds. Instead, the L1 cache reads the key's counter before
+    // requesting the entry, and its object is valid while the counter is unchanged. An invalidation is therefore a
+    // single increment, and works even if it overtakes the reply.
+    //
+    // Keys share 65,536 counters by hash. A collision costs one extra round trip that transfers no value. At 6,500
+    // invalidations per second, collisions are as frequent as the normal expiration of cached objects.
+
+    private const int CounterCount = 1 << 16;
+
+    /// <summary>
+    /// The change counters, indexed by key hash. The 256 KB array is allocated when an L1 cache first reads a counter.
+    /// </summary>
+    private int[]? _counters;
+    private int _groupCounter;
+
+    /// <summary>
+    /// Returns a key's current change count, which also increases with every group-wide invalidation.
+    /// </summary>
+    /// <param name="key">The hash of the key.</param>
+    public long GetCount(ulong key) =>
+        watermarks.RaiseCount + Volatile.Read(ref _groupCounter) + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
+
+    /// <summary>Increments the change counters of the given keys, which invalidates their L1 objects.</summary>
+    /// <param name="items">The keys that are about to change. An empty array means all keys.</param>
+    public void Increment(PeerItem[] items)
+    {
+        if (items.Length == 0) Interlocked.Increment(ref _groupCounter);
+        for (int i = 0; i < items.Length; i++) Increment(items[i].Key);
+    }
+
+    public void Increment(in CacheKey key)
+    {
+        if (Volatile.Read(ref _counters) is { } counters) Interlocked.Increment(ref counters[(ushort)key.Hash]);
+    }
+
+    private int[] Allocate() => Interlocked.CompareExchange(ref _counters, new int[CounterCount], null) ?? _counters;
+}

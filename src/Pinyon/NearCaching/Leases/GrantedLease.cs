@@ -1,0 +1,134 @@
+namespace Pinyon.NearCaching.Leases;
+
+/// <summary>
+/// The owner's record of the read lease that it grants to one other member, the lease holder. While the lease is valid,
+/// the lease holder may serve the owner's entries from its near cache. This class is thread-safe.
+/// </summary>
+internal sealed class GrantedLease
+{
+    // The life cycle of a read lease:
+    //
+    //            grant            renew                 not renewed, or stopped             10 s
+    //   none ──────────► active ─────────► active ──────────────────────────► expired ────────────► none
+    //        new number        same number, later expiry                   (no grants)
+    //
+    // As long as the lease number is unchanged, the owner has notified the lease holder of every write to a near-cached
+    // key, or has delayed the write until the lease expired. When the owner can no longer guarantee that, the next
+    // lease gets a new number, which invalidates all near-cache entries under the old one. A slot that migrates away
+    // and back therefore cannot revive old near-cache entries, which another owner may have overwritten meanwhile.
+
+    private readonly Lock _lock = new();
+    private ulong _number;
+    private long _expiresAt;
+    private bool _isRenewalStopped;
+    private bool _isRetired;
+
+    /// <summary>Creates the record for a member that has not been granted a read lease yet.</summary>
+    /// <param name="holderName">The name of the member that holds the lease.</param>
+    /// <param name="index">
+    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in <see cref="HolderBit"/>.
+    /// </param>
+    public GrantedLease(string holderName, int index)
+    {
+        HolderName = holderName;
+        Index = index;
+        HolderBit = 1UL << (index % 64);
+    }
+
+    public string HolderName { get; }
+
+    public int Index { get; }
+
+    /// <summary>
+    /// The single bit that identifies this lease holder in the near-cache tracking table. With more than 64 lease
+    /// holders, some share a bit, and an invalidation is sent to all that share it. That is wasteful but safe.
+    /// </summary>
+    public ulong HolderBit { get; }
+
+    /// <summary>
+    /// The link over which invalidations are sent to the lease holder. It is null until the link is created, and may be
+    /// closed.
+    /// </summary>
+    public ILeaseHolderLink? Link { get; set; }
+
+    /// <summary>
+    /// Starts or renews the read lease, so that it expires one lease duration after <paramref name="now"/>.
+    /// </summary>
+    /// <param name="now">
+    /// The monotonic time of the reply, in milliseconds. The lease holder counts from when it sent the request, so the
+    /// lease expires there first.
+    /// </param>
+    /// <param name="newNumber">The lease number to use if a new lease starts.</param>
+    /// <returns>
+    /// The grant. It is empty if the member has left, if its previous lease expired recently, or if a write is waiting
+    /// for the lease to expire.
+    /// </returns>
+    public ReadLeaseGrant GrantOrRenew(long now, ulong newNumber)
+    {
+        lock (_lock)
+        {
+            bool isActive = now < _expiresAt;
+            if (_isRetired) return default;
+            if (isActive && _isRenewalStopped) return default;
+            bool isInCooldown = !isActive && _number != 0 && now < _expiresAt + ReadLeaseTimes.Cooldown;
+            if (isInCooldown) return default;
+
+            _number = isActive ? _number : newNumber;
+            _isRenewalStopped = false;
+            // Add 1 ms because `now` is rounded down, and the lease must not expire early on the owner.
+            _expiresAt = now + ReadLeaseTimes.Duration + 1;
+            return new ReadLeaseGrant(_number, ReadLeaseTimes.Duration);
+        }
+    }
+
+    /// <summary>
+    /// Returns the lease number if near-cache entries may be granted under this lease at time <paramref name="now"/>,
+    /// or 0 otherwise.
+    /// </summary>
+    public ulong GetGrantableNumber(long now)
+    {
+        lock (_lock) return now < _expiresAt && !_isRenewalStopped && !_isRetired ? _number : 0;
+    }
+
+    /// <summary>
+    /// Returns true if the read lease has not expired, so the lease holder may still be serving near-cache entries.
+    /// </summary>
+    public bool IsActive(long now)
+    {
+        lock (_lock) return now < _expiresAt;
+    }
+
+    /// <summary>
+    /// Changes the lease number, so that the lease holder invalidates its near-cache entries when it receives the next
+    /// reply. This is needed after slots migrate, because their new owners do not track those entries.
+    /// </summary>
+    /// <param name="newNumber">The new lease number.</param>
+    public void Renumber(ulong newNumber)
+    {
+        lock (_lock)
+        {
+            if (_number != 0) _number = newNumber;
+        }
+    }
+
+    /// <summary>
+    /// Stops all future grants because the member has left. The current lease stays valid until it expires.
+    /// </summary>
+    public void Retire()
+    {
+        lock (_lock) _isRetired = true;
+    }
+
+    /// <summary>
+    /// Stops renewing the read lease, because an invalidation could not be delivered to the lease holder.
+    /// </summary>
+    /// <returns>The monotonic time at which the lease expires, in milliseconds.</returns>
+    public long StopRenewing()
+    {
+        lock (_lock)
+        {
+            _isRenewalStopped = true;
+            return _expiresAt;
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using Pinyon.Messages;
+using Pinyon.Timing;
+
+namespace Pinyon.NearCaching.Leases;
+
+/// <summary>
+/// Tracks the read leases that this node has granted to other members. Each member has one lease, which covers all of
+/// this node's entries in that member's near cache.
+/// </summary>
+internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
+{
+    // A member that has left may serve its near-cache entries until its read lease expires, so writes must still wait
+    // for that lease. A lease is therefore removed only when its link is closed and it has expired. Its bit in the
+    // tracking table can then be reused for another member. If the table still has that bit set for some keys, the new
+    // member receives unnecessary invalidations, but never misses one.
+
+    private readonly Lock _lock = new();
+    private GrantedLease[] _leases = [];
+
+    /// <summary>
+    /// The number of tracked read leases, including those of departed members that have not been removed yet.
+    /// </summary>
+    public int Count => Volatile.Read(ref _leases).Length;
+
+    /// <summary>
+    /// Creates the read lease record for a newly linked member, with the lowest free index. Also removes the expired
+    /// leases of members whose links are closed.
+    /// </summary>
+    public GrantedLease Add(string holderName)
+    {
+        lock (_lock)
+        {
+            long now = time.Now;
+            GrantedLease[] retained =
+                [.. _leases.Where(lease => lease.Link is not { IsClosed: true } || lease.IsActive(now))];
+            int index = Enumerable.Range(0, retained.Length + 1)
+                .First(i => !Array.Exists(retained, lease => lease.Index == i));
+            var lease = new GrantedLease(holderName, index);
+            Volatile.Write(ref _leases, [.. retained, lease]);
+            return lease;
+        }
+    }
+
+    /// <summary>
+    /// Returns the unexpired read leases of the members whose bits are set in <paramref name="holderMask"/>. These members
+    /// may be serving near-cache entries now.
+    /// </summary>
+    public IReadOnlyList<GrantedLease> GetActiveLeases(ulong holderMask, long now) =>
+        Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0 && lease.IsActive(now));
+
+    /// <summary>
+    /// Gives every read lease a new number, which invalidates all near-cache entries that were cached under the old
+    /// numbers. Called when this node stops serving some slots.
+    /// </summary>
+    public void Renumber()
+    {
+        foreach (GrantedLease lease in Volatile.Read(ref _leases)) lease.Renumber(clock.Next());
+    }
+
+    /// <summary>Starts or renews <paramref name="lease"/> if <paramref name="request"/> asks for a read lease.</summary>
+    /// <param name="lease">The sender's read lease, or null if the sender may not cache the results.</param>
+    /// <param name="request">A request from another member.</param>
+    public void BeginRequest(GrantedLease? lease, PeerRequest request)
+    {
+        if (request.Header.RequestsLease) lease?.GrantOrRenew(time.Now, clock.Next());
+    }
+
+    /// <summary>
+    /// Returns the read lease grant to include in the reply to <paramref name="request"/>. If the request asked for a
+    /// lease, the lease is renewed again so that it runs from the time of the reply.
+    /// </summary>
+    public ReadLeaseGrant EndRequest(GrantedLease? lease, PeerRequest request)
+    {
+        if (lease is null) return default;
+        long now = time.Now;
+        return request.Header.RequestsLease
+            ? lease.GrantOrRenew(now, clock.Next())
+            : new ReadLeaseGrant(lease.GetGrantableNumber(now), 0);
+    }
+}

@@ -1,0 +1,23 @@
+namespace Pinyon.NearCaching.Leases;
+
+/// <summary>The durations that govern read leases, in milliseconds of a monotonic clock.</summary>
+internal static class ReadLeaseTimes
+{
+    /// <summary>
+    /// The duration of a read lease, in milliseconds. A longer lease needs fewer renewals and survives longer pauses of
+    /// the lease holder. In exchange, writes wait longer for an unresponsive lease holder, and near-cache entries from
+    /// a departed owner can be served for longer.
+    /// </summary>
+    public const long Duration = 1000;
+
+    /// <summary>
+    /// How long a member is refused a new read lease after its lease has expired, in milliseconds. A member that
+    /// repeatedly becomes unresponsive can therefore delay writes at most once in this period.
+    /// </summary>
+    public const long Cooldown = 10_000;
+
+    /// <summary>
+    /// How long a lease holder keeps renewing a read lease after the last near-cache read under it, in milliseconds.
+    /// </summary>
+    public const long IdleTimeout = 10_000;
+}

@@ -1,0 +1,178 @@
+using System.Runtime.InteropServices;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>The near cache: a size-bounded local cache of hot entries that other members own.</summary>
+/// <remarks>A read takes no lock and allocates only the value.</remarks>
+internal sealed class NearCache : IDisposable
+{
+    // The near cache has its own EntryStore, which provides memory accounting, eviction and expiration. An entry is
+    // valid only while this node holds the read lease under which the entry was granted. Each read checks the lease, so
+    // losing a lease invalidates all its entries at once, without a scan.
+    //
+    // An invalidation can overtake the reply that grants an entry:
+    //
+    //   lease holder   get k ─────────────────────────── invalidated ──── the reply arrives, with the old value of k
+    //   owner               register, read ─ write: invalidate ┘  apply
+    //
+    // To detect this race, invalidations have sequence numbers. A get records the latest number when it is sent, and
+    // each stripe of keys records the number of its own latest invalidation. A reply is cached only if the stripe's
+    // number is not higher than the get's. An invalidation thus rejects the gets in flight without tracking them, and
+    // with 1,024 stripes it rarely affects other keys.
+
+    private const int StripeCount = 1024;
+
+    /// <summary>The divisor of the near cache's memory that gives the maximum size of one entry (1/16).</summary>
+    private const int MaxEntryDivisor = 16;
+
+    private readonly int _maxEntryBytes;
+    private readonly EntryStore _store;
+    private readonly Stripe[] _stripes = [.. Enumerable.Range(0, StripeCount).Select(_ => new Stripe())];
+    private long _invalidationSequence;
+    private long _lastFullInvalidation;
+    private long _invalidHits;
+
+    /// <summary>Creates an empty near cache.</summary>
+    /// <param name="bytes">The memory budget for all near-cache entries, in bytes.</param>
+    public NearCache(long bytes)
+    {
+        _maxEntryBytes = (int)Math.Min(bytes / MaxEntryDivisor, StoreOptions.MaxValueBytesLimit);
+        _store = new EntryStore(new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes });
+    }
+
+    /// <summary>
+    /// The sequence number of the most recent invalidation. A get records this number before it is sent.
+    /// </summary>
+    public long LastInvalidation => Volatile.Read(ref _invalidationSequence);
+
+    /// <summary>
+    /// The near cache's size, hit and eviction statistics. The owner-side counters for grants and invalidations are
+    /// left at zero.
+    /// </summary>
+    public NearCacheStatistics Statistics
+    {
+        get
+        {
+            StoreStatistics store = _store.Statistics;
+            return new NearCacheStatistics
+            {
+                Entries = store.Entries,
+                Bytes = store.Bytes,
+                Gets = store.Gets,
+                Hits = store.Hits - Interlocked.Read(ref _invalidHits),
+                Evicted = store.Evicted,
+            };
+        }
+    }
+
+    /// <summary>
+    /// Reads an entry from the near cache, provided that it was granted under <paramref name="lease"/> and has not been
+    /// invalidated.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="lease">
+    /// The read lease from the key's owner, which the caller has verified to be valid at <paramref name="now"/>.
+    /// </param>
+    /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
+    /// <param name="result">The cached entry, if a valid entry was found.</param>
+    /// <returns>True on a hit.</returns>
+    public bool TryRead(scoped EntryKey key, HeldLease lease, long now, out PeerResult result)
+    {
+        CopySink sink = default;
+        result = default;
+        if (_store.Read(key, now, ref sink) is not ReadStatus.Found) return false;
+
+        NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(sink.Bytes);
+        if (header.LeaseId != lease.Id || header.LastInvalidation < Volatile.Read(ref _lastFullInvalidation))
+        {
+            Interlocked.Increment(ref _invalidHits);
+            return false;
+        }
+
+        lease.MarkUsed(now);
+        ReadOnlyMemory<byte> value = sink.Bytes.AsMemory(NearCacheHeader.Length);
+        long remaining = header.ExpiresAt == 0 ? 0 : Math.Max(1, header.ExpiresAt - now);
+        result = new PeerResult(PeerStatus.Found, value, sink.Info.Flags, sink.Info.Version, remaining);
+        return true;
+    }
+
+    /// <summary>
+    /// Stores an entry in the near cache, unless it is too large or its key was invalidated after the request was sent.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="entry">The result that the owner sent.</param>
+    /// <param name="header">
+    /// The read lease ID, the invalidation number at the time of the request, and the entry's expiration time.
+    /// </param>
+    /// <param name="expiresAt">The time at which the near-cache entry expires, in monotonic milliseconds.</param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
+    public void Add(scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
+    {
+        if (entry.Value.Length > _maxEntryBytes - NearCacheHeader.Length) return;
+
+        byte[] bytes = new byte[NearCacheHeader.Length + entry.Value.Length];
+        MemoryMarshal.Write(bytes, header);
+        entry.Value.Span.CopyTo(bytes.AsSpan(NearCacheHeader.Length));
+        Stripe stripe = GetStripe(key);
+        lock (stripe.Lock)
+        {
+            if (stripe.LastInvalidation <= header.LastInvalidation)
+            {
+                _store.Write(key, bytes, new WriteOptions(entry.Version, entry.Flags, expiresAt), now);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Removes <paramref name="key"/> from the near cache, and prevents replies to earlier gets from adding it again.
+    /// </summary>
+    public void Invalidate(scoped EntryKey key, long now)
+    {
+        Stripe stripe = GetStripe(key);
+        lock (stripe.Lock)
+        {
+            stripe.LastInvalidation = Interlocked.Increment(ref _invalidationSequence);
+            _store.Remove(key, default, now);
+        }
+    }
+
+    /// <summary>
+    /// Invalidates all near-cache entries in constant time. Their memory is reclaimed later by eviction or expiration.
+    /// </summary>
+    public void InvalidateAll() => InvalidateUpTo(Interlocked.Increment(ref _invalidationSequence));
+
+    /// <summary>
+    /// Invalidates all entries that were requested before the invalidation with the number
+    /// <paramref name="sequenceNumber"/>.
+    /// </summary>
+    /// <remarks>The stored number is only ever raised, because two concurrent calls can arrive out of order.</remarks>
+    public void InvalidateUpTo(long sequenceNumber) => Atomic.Raise(ref _lastFullInvalidation, sequenceNumber);
+
+    /// <summary>Frees the memory of expired near-cache entries.</summary>
+    public void Tick(long now, int maxWork) => _store.RemoveExpired(now, maxWork);
+
+    public void Dispose() => _store.Dispose();
+
+    private Stripe GetStripe(scoped EntryKey key) => _stripes[(int)key.Hash & (StripeCount - 1)];
+
+    private sealed class Stripe
+    {
+        public Lock Lock { get; } = new();
+
+        public long LastInvalidation { get; set; }
+    }
+
+    private struct CopySink : IEntrySink
+    {
+        public byte[] Bytes;
+        public EntryInfo Info;
+
+        public Span<byte> Reserve(scoped in EntryInfo info) => Bytes = new byte[info.Length];
+
+        public void Commit(scoped in EntryInfo info) => Info = info;
+    }
+}

@@ -1,0 +1,203 @@
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Store;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Coordinates near caching for one group in both roles: as a lease holder that caches other members' entries, and as
+/// an owner that grants and invalidates near-cache entries.
+/// </summary>
+internal sealed class NearCacheCoordinator : IAsyncDisposable
+{
+    /// <summary>The divisor of the group's memory that gives the near cache's budget (1/8).</summary>
+    private const int CacheMemoryDivisor = 8;
+
+    /// <summary>The divisor of the group's memory that gives the budget for tracking lease holders (1/64).</summary>
+    private const int TableMemoryDivisor = 64;
+
+    private readonly ViewPublisher _views;
+    private readonly NodeContext _node;
+    private readonly TrackingTable _table;
+    private readonly HotKeyTracker _hotKeys;
+    private readonly KeyChangeCounters _changeCounters;
+    private readonly StripedCounter _granted = new();
+
+    /// <summary>Creates the group's near cache, tracking table and invalidator.</summary>
+    /// <param name="group">The group's name.</param>
+    /// <param name="budget">
+    /// The group's total memory in bytes, from which the near cache and the tracking table take fixed shares.
+    /// </param>
+    /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
+    /// <param name="watermarks">The group's invalidation watermarks.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="node">The node's shared clocks and counters.</param>
+    public NearCacheCoordinator(
+        string group, long budget, HotKeyTracker hotKeys, InvalidationWatermarks watermarks, ViewPublisher views, NodeContext node)
+    {
+        _views = views;
+        _node = node;
+        _hotKeys = hotKeys;
+        _changeCounters = new KeyChangeCounters(watermarks);
+        _table = new TrackingTable(GetTableBudget(budget));
+        Cache = new NearCache(GetCacheBudget(budget));
+        Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
+    }
+
+    /// <summary>The local cache of entries that other members own.</summary>
+    public NearCache Cache { get; }
+
+    /// <summary>Invalidates this node's entries in other members' near caches.</summary>
+    public NearCacheInvalidator Invalidator { get; }
+
+    public NearCacheStatistics Statistics =>
+        Cache.Statistics with { Granted = _granted.Value, Invalidations = Invalidator.Invalidations.Value };
+
+    /// <summary>
+    /// Returns the bytes of a group's budget that remain after subtracting the near cache and the tracking table.
+    /// </summary>
+    public static long GetEntryBudget(long budget) => budget - GetCacheBudget(budget) - GetTableBudget(budget);
+
+    /// <summary>
+    /// Returns whether a group's budget is large enough to give the near cache the minimum size of a store.
+    /// </summary>
+    public static bool IsLargeEnough(long budget) => GetCacheBudget(budget) >= StoreOptions.MinBudgetBytes;
+
+    // The lease holder's side: reading, requesting, storing and invalidating near-cache entries.
+
+    /// <summary>
+    /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
+    /// from <paramref name="owner"/>.
+    /// </summary>
+    public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
+    {
+        // The read takes effect at this instant. If the process is paused after this line, it still returns a value
+        // that was current during the request.
+        long now = _node.Time.Now;
+        cached = default;
+        return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease && Cache.TryRead(key.StoreKey, lease, now, out cached);
+    }
+
+    /// <summary>
+    /// Adds the near-cache fields to the header of a get, including a lease request if one is due. Call this method
+    /// just before sending, because lease and entry lifetimes are measured from now.
+    /// </summary>
+    public NearCacheRequest PrepareRequest(ClusterView view, MemberLink owner, ref PeerHeader header)
+    {
+        if (header.IsFinal) return default;
+        long now = _node.Time.Now;
+        header = header with { LeaseHolder = view.Self.Name, RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now) };
+        return new NearCacheRequest(now, Cache.LastInvalidation);
+    }
+
+    /// <summary>
+    /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
+    /// the token detects any later view change.
+    /// </summary>
+    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key.Hash, _changeCounters, _views);
+
+    /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
+    public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);
+
+    /// <summary>Processes the read lease in a reply, and stores the granted entries in the near cache.</summary>
+    /// <returns>
+    /// The read lease if an L1 cache sent the request and may retain the entry itself; otherwise null.
+    /// </returns>
+    public HeldLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
+    {
+        ulong ring = request.Header.RingChecksum;
+        if (sent.SentAt == 0 || reply.LeaseId == 0 || reply.RingChecksum != ring) return null;
+
+        long now = _node.Time.Now;
+        var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
+        if (owner.HeldLeases.ApplyGrant(ring, grant, sent.SentAt, now) is not { } lease) return null;
+        if (request.Items is [{ IsHot: true }])
+        {
+            lease.MarkUsed(now);
+            return reply.Results[0].NearCacheMilliseconds > 0 ? lease : null;
+        }
+
+        for (int i = 0; i < reply.Results.Length; i++)
+        {
+            if (reply.Results[i] is { Status: PeerStatus.Found, NearCacheMilliseconds: > 0 } result)
+            {
+                AddToCache(request.Items[i].Key, result, sent, lease, now);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Handles an invalidation from an owner: invalidates the listed keys in the near cache and in L1, including
+    /// replies that are still in flight. A request without keys invalidates everything.
+    /// </summary>
+    public void Invalidate(PeerRequest request)
+    {
+        _changeCounters.Increment(request.Items);
+        if (request.Items.Length == 0) Cache.InvalidateAll();
+        for (int i = 0; i < request.Items.Length; i++) Cache.Invalidate(request.Items[i].Key.StoreKey, _node.Time.Now);
+    }
+
+    // The owner's side: granting near-cache entries and listing their lease holders.
+
+    /// <summary>
+    /// Decides whether the holder of <paramref name="lease"/> may cache <paramref name="key"/> and, if so, registers
+    /// the holder. Call this method before reading the value from the store.
+    /// </summary>
+    /// <remarks>
+    /// A read for an L1 cache (<paramref name="isForL1"/>) counts twice in the key's balance, so that after a write
+    /// each holder regains the entry with a single read.
+    /// </remarks>
+    public bool TryGrant(GrantedLease lease, in CacheKey key, bool isForL1)
+    {
+        long now = _node.Time.Now;
+        bool isGranted = lease.GetGrantableNumber(now) != 0
+            && _table.TryGrant(key.Hash, lease.HolderBit, isForL1 || _hotKeys.Contains(key.Hash), now, isForL1 ? 2 : 1);
+        if (isGranted) _granted.Add(1);
+        return isGranted;
+    }
+
+    /// <summary>
+    /// Returns the sorted names of the members that have <paramref name="key"/> in their near caches.
+    /// </summary>
+    public IEnumerable<string> GetHolderNames(in CacheKey key)
+    {
+        long now = _node.Time.Now;
+        return _views.ReadLeases.GetActiveLeases(_table.GetHolders(key.Hash, now), now)
+            .Select(lease => lease.HolderName)
+            .Distinct(StringComparer.Ordinal)
+            .Order(StringComparer.Ordinal);
+    }
+
+    public void Tick(long now, int maxWork)
+    {
+        Cache.Tick(now, maxWork);
+        _table.Sweep(now);
+        _hotKeys.Tick(now);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        using NearCache cache = Cache; // Dispose the near cache last, even if disposing the invalidator throws.
+        await Invalidator.DisposeAsync();
+    }
+
+    private static long GetCacheBudget(long budget) => budget / CacheMemoryDivisor;
+
+    private static long GetTableBudget(long budget) => budget / TableMemoryDivisor;
+
+    private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
+    {
+        long expiresAt = result.TimeToLive == 0 ? 0 : ExpirationPolicy.SaturatingAdd(sent.SentAt, result.TimeToLive);
+        long cacheUntil = sent.SentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+        cacheUntil = expiresAt == 0 ? cacheUntil : Math.Min(cacheUntil, expiresAt);
+        if (cacheUntil > now)
+        {
+            Cache.Add(key.StoreKey, result, new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt), cacheUntil, now);
+        }
+    }
+}

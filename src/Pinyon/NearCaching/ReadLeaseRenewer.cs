@@ -1,0 +1,71 @@
+using System.Collections.Concurrent;
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Renews this node's read leases in the background. Lookups normally renew a lease as a side effect, but no lookups
+/// are sent while the near cache serves all reads.
+/// </summary>
+internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : IAsyncDisposable
+{
+    private static readonly TimeSpan RenewalTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration / 3);
+
+    private readonly ConcurrentDictionary<MemberLink, Task> _pendingRenewals = new();
+    private readonly CancellationTokenSource _disposed = new();
+
+    /// <summary>
+    /// Sends a renewal request to each owner whose read lease is in use and due for renewal. Call this several times
+    /// per third of the lease duration.
+    /// </summary>
+    public void Tick()
+    {
+        ClusterView view = views.Current;
+        foreach ((MemberLink link, Task renewal) in _pendingRenewals)
+        {
+            if (renewal.IsCompleted) _pendingRenewals.TryRemove(link, out _);
+        }
+
+        foreach (MemberLink link in view.Links)
+        {
+            if (link.HeldLeases.Tick(view.RingChecksum, node.Time.Now) && !_pendingRenewals.ContainsKey(link))
+            {
+                _pendingRenewals[link] = RenewAsync(view, link);
+            }
+        }
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _disposed.Cancel();
+        return new ValueTask(Task.WhenAll(_pendingRenewals.Values));
+    }
+
+    private async Task RenewAsync(ClusterView view, MemberLink link)
+    {
+        long sentAt = node.Time.Now;
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0)
+        {
+            LeaseHolder = view.Self.Name,
+            RequestsLease = true,
+        };
+        try
+        {
+            PeerReply reply = await link.AskAsync(
+                new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, header, []),
+                RenewalTimeout,
+                _disposed.Token);
+            if (reply.LeaseId != 0 && reply.RingChecksum == view.RingChecksum)
+            {
+                link.HeldLeases.ApplyGrant(view.RingChecksum, new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds), sentAt, node.Time.Now);
+            }
+        }
+        catch (Exception exception) when (exception is PeerException or OperationCanceledException)
+        {
+            // The next tick retries the renewal. If the lease expires first, its near-cache entries become invalid and
+            // reads go to the owner.
+        }
+    }
+}

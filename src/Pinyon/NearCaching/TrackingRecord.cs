@@ -1,0 +1,37 @@
+using System.Runtime.InteropServices;
+using Pinyon.Entries;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>The owner's record of which members have one key in their near caches.</summary>
+/// <param name="Holders">
+/// A bit mask of the lease holders that have the entry. It is valid until <see cref="ExpiresAt"/>.
+/// </param>
+/// <param name="ExpiresAt">
+/// The time by which all those near-cache entries have expired, so that the record can be removed.
+/// </param>
+/// <param name="Balance">
+/// The reads seen by the owner minus the cost of writes. Near caching is granted only while the balance is positive.
+/// </param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, int Balance)
+{
+    /// <summary>
+    /// The time for which the owner retains a record after the near-cache entry has expired, in milliseconds. A lease
+    /// holder that requests the key again within this time is granted the entry again, even though its near-cache hits
+    /// did not count toward the key's read rate.
+    /// </summary>
+    public const long RetentionMilliseconds = 1000;
+
+    public ulong GetHolders(long now) => now < ExpiresAt ? Holders : 0;
+
+    /// <summary>
+    /// Returns the record after a read or a write: with new holders and balance, and retained for at least
+    /// <see cref="RetentionMilliseconds"/> from now.
+    /// </summary>
+    public TrackingRecord WithAccess(ulong holders, int balance, long now) =>
+        new(holders, Math.Max(ExpiresAt, now + RetentionMilliseconds), balance);
+
+    public TrackingRecord WithGrant(ulong holder, long now) =>
+        new(Holders | holder, now + ExpirationPolicy.MaxNearCacheLifetime + RetentionMilliseconds, Balance);
+}

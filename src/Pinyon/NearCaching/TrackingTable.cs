@@ -1,0 +1,268 @@
+using System.Numerics;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Tracks which members have this node's keys in their near caches, and which keys are being written and therefore must
+/// not be granted.
+/// </summary>
+internal sealed class TrackingTable
+{
+    // A get that grants a near-cache entry can race with a write of the same key. The lock of the key's stripe orders
+    // them:
+    //
+    //   get    register the holder │ read the store │ reply with a grant
+    //   write                      │ mark the stripe │ invalidate the holders │ apply │ acknowledge │ unmark
+    //
+    //   Get first:     the write finds the holder and invalidates it, even if the get's reply has not arrived yet.
+    //   Write first:   the get finds the mark, and is served without a grant.
+    //   After unmark:  the get reads the new value.
+    //
+    // So a get must register the holder before reading the store, and a write must set the mark before collecting the
+    // holders. The mark applies to the whole stripe, so a write takes two short locks and allocates nothing for
+    // untracked keys. The trade-off is that the stripe's other keys get no grants during the write.
+    //
+    // Balance. Near caching saves reads but makes writes more expensive, so each key has a balance. A read at the owner
+    // adds one; a write subtracts one, plus one per holder to invalidate. Entries are granted only while the balance is
+    // positive. A write-heavy key is therefore never near-cached, while a read-heavy key is granted again after as many
+    // reads as the write cost.
+    //
+    // Keys are identified by a 64-bit hash with a secret per-process seed, so a client cannot provoke collisions. The
+    // probability of any collision among n tracked keys is n² / 2^65, or 10^-10 for the 60,000 records of a gigabyte.
+
+    /// <summary>
+    /// The memory charged per record, in bytes. A dictionary entry takes 44 bytes, and the dictionary's arrays can be
+    /// half empty.
+    /// </summary>
+    public const long BytesPerRecord = 96;
+
+    private const int MaxStripes = 256;
+    private const int RecordsPerStripe = 32;
+    private const int MaxBalance = 4;
+    private const int MinBalance = -256;
+
+    private readonly Stripe[] _stripes;
+    private readonly int _maxRecordsPerStripe;
+    private int _sweepCursor;
+
+    /// <summary>Creates an empty tracking table.</summary>
+    /// <param name="bytes">
+    /// The table's memory budget, in bytes. A full table does not grant near caching for new keys.
+    /// </param>
+    public TrackingTable(long bytes)
+    {
+        long records = Math.Max(1, bytes / BytesPerRecord);
+        int stripes = 1 << BitOperations.Log2((ulong)Math.Clamp(records / RecordsPerStripe, 1, MaxStripes));
+        _stripes = [.. Enumerable.Range(0, stripes).Select(_ => new Stripe())];
+        _maxRecordsPerStripe = (int)Math.Min(int.MaxValue, Math.Max(1, records / stripes));
+    }
+
+    /// <summary>The number of records in the table, including expired records that have not been swept yet.</summary>
+    public int Count => _stripes.Sum(stripe => stripe.Count());
+
+    /// <summary>
+    /// Decides whether a member may put a key in its near cache and, if so, registers the member as a lease holder.
+    /// Call this method before reading the value from the store.
+    /// </summary>
+    /// <param name="keyHash">The hash of the key.</param>
+    /// <param name="holderBit">The bit that identifies the member's read lease.</param>
+    /// <param name="isHot">
+    /// Whether the key is hot. A key that is not hot is granted only to members that held it recently.
+    /// </param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
+    /// <param name="readWeight">The amount that this read adds to the key's balance.</param>
+    /// <returns>True if the member may cache the entry.</returns>
+    public bool TryGrant(ulong keyHash, ulong holderBit, bool isHot, long now, int readWeight = 1)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
+            if (Unsafe.IsNullRef(ref record))
+            {
+                if (!isHot || (stripe.Records.Count >= _maxRecordsPerStripe && !stripe.TryFreeSpaceLocked(now)))
+                {
+                    return false;
+                }
+
+                record = ref CollectionsMarshal.GetValueRefOrAddDefault(stripe.Records, keyHash, out _);
+            }
+
+            ulong holders = record.GetHolders(now);
+            record = record.WithAccess(holders, Math.Min(record.Balance + readWeight, MaxBalance), now);
+            bool isEligible = isHot || (holders & holderBit) != 0;
+            if (stripe.ActiveWrites > 0 || record.Balance <= 0 || !isEligible)
+            {
+                return false;
+            }
+
+            record = record.WithGrant(holderBit, now);
+            return true;
+        }
+    }
+
+    /// <summary>Returns whether a write is in progress for the key, or for any other key in the same stripe.</summary>
+    public bool IsWriteInProgress(ulong keyHash)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock) return stripe.ActiveWrites > 0;
+    }
+
+    /// <summary>
+    /// Marks the start of a write, which blocks near-cache grants for the key until <see cref="EndWrite"/> is called.
+    /// </summary>
+    /// <returns>
+    /// A bit mask of the key's lease holders. The write must wait until each has acknowledged an invalidation or its
+    /// read lease has expired.
+    /// </returns>
+    public ulong BeginWrite(ulong keyHash, long now)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            stripe.ActiveWrites++;
+            ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
+            if (Unsafe.IsNullRef(ref record))
+            {
+                return 0;
+            }
+
+            ulong holders = record.GetHolders(now);
+            int balance = Math.Max(MinBalance, record.Balance - 1 - BitOperations.PopCount(holders));
+            record = record.WithAccess(holders, balance, now);
+            return holders;
+        }
+    }
+
+    /// <summary>
+    /// Marks the end of a write, whether applied or abandoned, and allows near-cache grants for the key again.
+    /// </summary>
+    /// <param name="keyHash">The hash of the key.</param>
+    /// <param name="invalidatedHolders">A bit mask of the lease holders whose near-cache entries were invalidated.</param>
+    public void EndWrite(ulong keyHash, ulong invalidatedHolders)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            stripe.ActiveWrites--;
+            ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
+            if (!Unsafe.IsNullRef(ref record))
+            {
+                record = record with { Holders = record.Holders & ~invalidatedHolders };
+            }
+        }
+    }
+
+    /// <summary>
+    /// Marks the start of a group-wide write, such as a clear, which blocks near-cache grants for all keys.
+    /// </summary>
+    /// <returns>A bit mask of all members that have any of this node's keys in their near caches.</returns>
+    public ulong BeginWriteAll(long now)
+    {
+        ulong holders = 0;
+        foreach (Stripe stripe in _stripes)
+        {
+            lock (stripe.Lock)
+            {
+                stripe.ActiveWrites++;
+                foreach (TrackingRecord record in stripe.Records.Values)
+                {
+                    holders |= record.GetHolders(now);
+                }
+            }
+        }
+
+        return holders;
+    }
+
+    /// <summary>Marks the end of a group-wide write, and allows near-cache grants again.</summary>
+    /// <param name="invalidatedHolders">A bit mask of the lease holders whose near-cache entries were all invalidated.</param>
+    public void EndWriteAll(ulong invalidatedHolders)
+    {
+        foreach (Stripe stripe in _stripes)
+        {
+            lock (stripe.Lock)
+            {
+                stripe.ActiveWrites--;
+                foreach (ulong keyHash in stripe.Records.Keys)
+                {
+                    ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
+                    record = record with { Holders = record.Holders & ~invalidatedHolders };
+                }
+            }
+        }
+    }
+
+    /// <summary>Returns a bit mask of the members that have the key in their near caches.</summary>
+    public ulong GetHolders(ulong keyHash, long now)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            return stripe.Records.GetValueOrDefault(keyHash).GetHolders(now);
+        }
+    }
+
+    /// <summary>Removes the expired records from one stripe. Successive calls cycle through the stripes.</summary>
+    public void Sweep(long now)
+    {
+        Stripe stripe = _stripes[Interlocked.Increment(ref _sweepCursor) & (_stripes.Length - 1)];
+        lock (stripe.Lock)
+        {
+            stripe.SweepLocked(now);
+        }
+    }
+
+    // Selects the stripe by the low bits of the hash. The store selects shards by the high bits; both are equally well
+    // distributed.
+    private Stripe GetStripe(ulong keyHash) => _stripes[(int)keyHash & (_stripes.Length - 1)];
+
+    private sealed class Stripe
+    {
+        public Lock Lock { get; } = new();
+
+        public Dictionary<ulong, TrackingRecord> Records { get; } = [];
+
+        public int ActiveWrites { get; set; }
+
+        private long SweptAt { get; set; }
+
+        public int Count()
+        {
+            lock (Lock)
+            {
+                return Records.Count;
+            }
+        }
+
+        /// <summary>
+        /// Removes expired records from a full stripe, at most once per second, and returns whether any space was
+        /// freed.
+        /// </summary>
+        public bool TryFreeSpaceLocked(long now)
+        {
+            if (now - SweptAt < TrackingRecord.RetentionMilliseconds)
+            {
+                return false;
+            }
+
+            int before = Records.Count;
+            SweepLocked(now);
+            return Records.Count < before;
+        }
+
+        public void SweepLocked(long now)
+        {
+            SweptAt = now;
+            foreach ((ulong keyHash, TrackingRecord record) in Records)
+            {
+                if (record.ExpiresAt <= now)
+                {
+                    Records.Remove(keyHash);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Decides which writes this node may accept as the fallback node for a slot whose owner is unreachable.
+/// </summary>
+internal static class FallbackWritePolicy
+{
+    // A caller sends a write to a fallback node when it cannot reach the owner. The fault may lie with the caller, so
+    // the fallback node pings the owner itself:
+    //
+    //   caller ── ✕ ── owner        The owner replies. Other nodes still write there, and accepting the write would
+    //      └── fallback ──┘         give the key two owners, so the fallback node refuses.
+    //
+    //   caller ── ✕ ── owner        The owner does not reply. The fallback node accepts the write, and sends it to
+    //      └── fallback ✕─┘         the owner as a hint once the owner is reachable.
+    //
+    // Conditional writes and updates are always refused, because the fallback node may not have the current entry.
+    //
+    // A fallback node that is leaving would lose the writes that it accepts, so it redirects them to the next fallback
+    // node, if there is one. That request is final, because the earlier members are already known to be down.
+
+    /// <summary>
+    /// Pings the members that precede this node in the preference lists of the request's slots, except those known to
+    /// be down, and waits for the results.
+    /// </summary>
+    public static async ValueTask ProbePredecessorsAsync(ClusterView view, PeerRequest request)
+    {
+        HashSet<MemberLink> toProbe = GetLivePredecessors(view, request);
+
+        // If this node has no open link yet, ping all members to synchronize its clock. A node that has just started
+        // could otherwise assign a version below the entry's current version.
+        if (!view.Links.Any(static link => link.State is LinkState.Open))
+        {
+            toProbe.UnionWith(view.Links.Where(static link => link.State is not LinkState.Down));
+        }
+
+        if (toProbe.Count > 0) await Task.WhenAll(toProbe.Select(link => link.ProbeAsync()));
+    }
+
+    /// <summary>
+    /// Starts pinging the members that precede this node in the preference lists of a fallback load, without waiting.
+    /// If this node detected the owner's failure only seconds later, it would invalidate the entries that it had loaded
+    /// until then (see <see cref="IViewObserver.OnFallbackEntriesStale"/>).
+    /// </summary>
+    public static void StartProbingPredecessors(ClusterView view, PeerRequest request)
+    {
+        foreach (MemberLink link in GetLivePredecessors(view, request)) _ = link.ProbeAsync();
+    }
+
+    /// <summary>
+    /// Returns whether this node must refuse a fallback write, because the write is conditional or an update, or
+    /// because a member earlier in the preference list is not down.
+    /// </summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="index">The index of the item to check.</param>
+    /// <param name="refused">The result to return if the write is refused.</param>
+    public static bool IsRefused(ClusterView view, PeerRequest request, int index, out PeerResult refused)
+    {
+        PeerItem item = request.Items[index];
+        int slot = item.Key.Slot;
+        refused = default;
+        bool isFallbackWrite = request.Header.FallbackRank > 0 && !view.IsServing(slot);
+        if (!isFallbackWrite) return false;
+
+        bool isRefused = request.Operation.DependsOnEntry(item)
+            || (!request.Header.IsFinal && view.GetPrecedingLinks(slot).Any(link => link.State is not LinkState.Down));
+        if (isRefused) refused = new PeerResult(PeerStatus.RejectedByFallback);
+        return isRefused;
+    }
+
+    /// <summary>Redirects a fallback write to the next available fallback node, because this node is leaving.</summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="slot">The slot of the item to redirect.</param>
+    /// <param name="moved">The redirect result, if another fallback node is available.</param>
+    public static bool TryRedirectToNextFallback(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
+    {
+        moved = default;
+        int ownRank = request.Header.FallbackRank;
+        if (ownRank == 0 || request.Operation is PeerOperation.SetWithLoadLease || view.IsServing(slot)) return false;
+        for (int rank = ownRank + 1; rank <= ClusterView.MaxFallbackNodes && rank < view.Members.Length; rank++)
+        {
+            if (view.GetLinkAtRank(slot, rank) is not { CanAcceptSlots: true } next) continue;
+            // Ping the next fallback node in the background, so that later writes are not redirected to it if it is
+            // down too.
+            _ = next.ProbeAsync();
+            moved = new PeerResult(PeerStatus.Moved, Flags: (uint)rank | PeerResult.FinalFallbackFlag, Owner: next.Member);
+            return true;
+        }
+
+        return false;
+    }
+
+    private static HashSet<MemberLink> GetLivePredecessors(ClusterView view, PeerRequest request) => [.. request.Items
+        .Where(item => view.IsFallbackNode(item.Key.Slot, request.Header.FallbackRank))
+        .SelectMany(item => view.GetPrecedingLinks(item.Key.Slot))
+        .Where(link => link.State is not LinkState.Down)];
+}

@@ -1,0 +1,49 @@
+using System.Text;
+using Pinyon.Routing;
+using Pinyon.Store;
+
+namespace Pinyon.Operations;
+
+/// <summary>Creates and sizes the <see cref="EntryStore"/> of a group.</summary>
+internal static class GroupStoreFactory
+{
+    /// <summary>
+    /// The store gets one 8-byte tombstone watermark per this many bytes of budget. From 64 MB on, every slot has its
+    /// own watermark.
+    /// </summary>
+    private const long BytesPerWatermark = 4096;
+
+    /// <summary>Creates the store for a group's entries.</summary>
+    /// <param name="options">The group's options, which select the eviction policy and the entry limit.</param>
+    /// <param name="bytes">The memory budget in bytes. A smaller value is raised to the store's minimum.</param>
+    public static EntryStore Create(GroupOptions options, long bytes)
+    {
+        // Use one tombstone watermark per slot if the budget allows. With a single watermark, evicting any tombstone
+        // would make the store reject every older entry that another member migrates or replicates to it.
+        bytes = Math.Max(bytes, StoreOptions.MinBudgetBytes);
+        var watermarkCount = (int)Math.Clamp(bytes / BytesPerWatermark, 1, KeySlot.Count);
+        return new EntryStore(new StoreOptions
+        {
+            BudgetBytes = bytes,
+            Eviction = options.Eviction,
+            MaxEntries = options.MaxEntries,
+            MidpointOldPercent = options.MidpointOldPercent,
+            MidpointOldTime = options.MidpointOldTime,
+            WatermarkCount = watermarkCount,
+            WatermarkSelector = key => KeySlot.Of(key) % watermarkCount,
+        });
+    }
+
+    /// <summary>
+    /// Returns the size of the largest value that could fit in a store with a budget of <paramref name="bytes"/>.
+    /// </summary>
+    public static int GetMaxValueBytes(long bytes) =>
+        (int)Math.Clamp(bytes, StoreOptions.MinBudgetBytes, StoreOptions.MaxValueBytesLimit);
+
+    /// <summary>
+    /// Returns the random seed for a group's expiration jitter. The seed differs between members and groups, but is the
+    /// same after a restart.
+    /// </summary>
+    public static ulong GetJitterSeed(string node, string group) =>
+        MemberHash.Of(Encoding.UTF8.GetBytes($"{node}/{group}"));
+}

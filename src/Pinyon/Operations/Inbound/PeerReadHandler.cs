@@ -1,0 +1,257 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.NearCaching.Leases;
+
+namespace Pinyon.Operations.Inbound;
+
+/// <summary>Serves get and load requests from other members, and bounds the memory that each reply uses.</summary>
+/// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
+internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
+{
+    // The size of a reply is bounded regardless of the values. Values are copied into the reply until it is full; the
+    // remaining items get the status "not sent", and the sender requests them again. A large value is streamed from
+    // pinned store memory, and only as the first item of a reply. Every reply therefore resolves at least its first
+    // item.
+
+    /// <summary>The number of value bytes after which a reply is full and takes no further values.</summary>
+    public const int MaxReplyBytes = 4 << 20;
+
+    /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
+    private const int MaxBatchValueBytes = 1 << 20;
+
+    private const int MaxDelayedCancellations = 4_096;
+
+    /// <summary>
+    /// The time that a load continues after the requesting member has cancelled it. A node that resumes after a freeze
+    /// finds many cancelled requests for one key, and without this delay would start a separate load for each.
+    /// </summary>
+    private static readonly TimeSpan CancelDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>The number of keys whose loads are still running after their requests were cancelled.</summary>
+    private int _delayedCancellations;
+
+    /// <summary>
+    /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
+    /// message budget that they occupy.
+    /// </summary>
+    /// <param name="group">The group to read from.</param>
+    /// <param name="view">The cluster view that decides which slots this node serves.</param>
+    /// <param name="request">A get or load request.</param>
+    /// <param name="readLease">
+    /// The sender's read lease, or null if the sender must not put the results in its near cache.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for loads and for the message budget.</param>
+    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleAsync(
+        LocalGroup group,
+        ClusterView view,
+        PeerRequest request,
+        GrantedLease? readLease,
+        CancellationToken cancellationToken)
+    {
+        group.Counters.Gets.Add(request.Items.Length);
+        group.Counters.ServerRequests.Add(request.Items.Length);
+        var reply = new ReplyBuilder(request.Items.Length);
+        BudgetReservation share = BudgetReservation.None;
+        try
+        {
+            // 1. Look up the keys in the local store. Before the reply outgrows a small message, reserve space in the
+            //    message budget.
+            int maxReplyBytes = MessageBudget.MaxUncountedBytes;
+            int maxValueBytes = PeerResult.MaxInlineValueLength;
+            bool mayReserveBudget = request.Items.Length > 1;
+            while (reply.NextIndex < reply.Results.Length)
+            {
+                PeerResult? result = reply.Bytes > maxReplyBytes
+                    ? new PeerResult(PeerStatus.NotSent)
+                    : LookUp(group, view, request, readLease, reply.NextIndex, maxValueBytes);
+                if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
+                {
+                    mayReserveBudget = false;
+                    share = await budget.ReserveAsync(MaxReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
+                        ?? share;
+                    if (share != BudgetReservation.None)
+                    {
+                        maxReplyBytes = MaxReplyBytes;
+                        maxValueBytes = MaxBatchValueBytes;
+                    }
+
+                    continue;
+                }
+
+                reply.Add(result);
+                if (BatchYield.IsDueAfter(reply.NextIndex) && await BatchYield.YieldAsync(cancellationToken))
+                {
+                    throw new OperationCanceledException(cancellationToken);
+                }
+            }
+
+            // 2. If the first value is too large to copy, stream it from the store. Only an L1 cache may retain such a
+            //    value.
+            if (reply.Results[0].Status is PeerStatus.NotSent)
+            {
+                bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
+                EntryLookupResult lookup = group.Open(request.Items[0].Key);
+                reply.SetFirst(NeedsLoad(group, request, lookup) ? null : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted));
+            }
+
+            // 3. Load the missing keys, and charge the loaded values to the message budget until the reply is sent.
+            if (reply.Missing is { } missing)
+            {
+                if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
+                share.Dispose();
+                reply.AddLoaded(missing, await LoadAsync(group, request, missing, cancellationToken));
+                share = await budget.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken) ?? reply.RejectValues();
+            }
+
+            share.ShrinkTo(reply.Bytes);
+            return (reply.Results, share);
+        }
+        catch
+        {
+            share.Dispose();
+            throw;
+        }
+    }
+
+    // Loads all missing keys in one call, so that a batch loader receives them together. Only local loads are joined or
+    // started, so two members that each consider the other to be the owner cannot deadlock.
+    private async ValueTask<LoadOutcome[]> LoadAsync(
+        LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
+    {
+        using var delayedCancellation = new CancellationTokenSource(Timeout.InfiniteTimeSpan, node.TimeProvider);
+        int delayed = 0;
+        try
+        {
+            using CancellationTokenRegistration cancelled = cancellationToken.UnsafeRegister(_ => Cancel(), null);
+            return await group.LoadAsync(
+                [.. indexes.Select(index => request.Items[index].Key)],
+                TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
+                delayedCancellation.Token);
+        }
+        finally
+        {
+            if (delayed > 0) Interlocked.Add(ref _delayedCancellations, -delayed);
+        }
+
+        void Cancel()
+        {
+            delayed = indexes.Count;
+            if (Interlocked.Add(ref _delayedCancellations, delayed) <= MaxDelayedCancellations) delayedCancellation.CancelAfter(CancelDelay);
+            else delayedCancellation.Cancel();
+        }
+    }
+
+    private PeerResult? LookUp(
+        LocalGroup group, ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
+    {
+        PeerItem item = request.Items[index];
+        CacheKey key = item.Key;
+        if (view.ShouldRedirect(key.Slot, request.Header, out PeerResult moved))
+        {
+            node.Counters.Redirects.Add(1);
+            return moved;
+        }
+
+        // Register the lease holder before reading the store, so that a concurrent write cannot miss the holder (see
+        // TrackingTable).
+        bool isGranted = TryGrant(group, readLease, item);
+        if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
+        EntryLookupResult lookup = group.Lookup(key, maxValueBytes);
+        return NeedsLoad(group, request, lookup) ? null : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
+    }
+
+    private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
+        readLease is not null && group.NearCache is not null
+        && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsHot && group.Contains(item.Key));
+
+    private static PeerResult WithNearCacheGrant(in PeerResult result, bool isGranted) =>
+        isGranted ? result : result with { NearCacheMilliseconds = 0 };
+
+    private static bool NeedsLoad(LocalGroup group, PeerRequest request, in EntryLookupResult lookup) =>
+        lookup.IsMissing && request.Operation is PeerOperation.Load && group.HasLoader;
+
+    /// <summary>
+    /// Collects the results for one read request, and tracks their size and the keys that must be loaded.
+    /// </summary>
+    private sealed class ReplyBuilder(int count)
+    {
+        public PeerResult[] Results { get; } = new PeerResult[count];
+
+        /// <summary>The index of the next item to look up.</summary>
+        public int NextIndex { get; private set; }
+
+        /// <summary>The total size of the values that have been copied into the results, in bytes.</summary>
+        public long Bytes { get; private set; }
+
+        /// <summary>The indexes of the items that must be loaded, or null if there are none.</summary>
+        public List<int>? Missing { get; private set; }
+
+        /// <summary>
+        /// Appends the result for the next item. If the first item is too large to copy, all other items are marked as
+        /// "not sent".
+        /// </summary>
+        /// <param name="result">The lookup result, or null if the item must be loaded.</param>
+        public void Add(in PeerResult? result)
+        {
+            if (result is { } known) Set(NextIndex, known);
+            else (Missing ??= []).Add(NextIndex);
+            bool isLarge = NextIndex++ == 0 && result is { Status: PeerStatus.NotSent };
+            if (isLarge) SkipRemaining();
+        }
+
+        /// <summary>
+        /// Replaces the first result after a large value was opened. Null means that the entry has disappeared
+        /// meanwhile and must be loaded.
+        /// </summary>
+        public void SetFirst(in PeerResult? result)
+        {
+            if (result is { } known) Set(0, known);
+            else Missing = [0];
+        }
+
+        public void Set(int index, in PeerResult result)
+        {
+            Results[index] = result;
+            Bytes += result.Value.Length;
+        }
+
+        /// <summary>
+        /// Stores the outcomes of the loads as results. Once the reply is full, the remaining items are marked as "not
+        /// sent".
+        /// </summary>
+        public void AddLoaded(List<int> indexes, LoadOutcome[] loaded)
+        {
+            for (int i = 0; i < loaded.Length; i++)
+            {
+                bool isFull = indexes[i] > 0 && Bytes > MaxReplyBytes;
+                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : PeerResultMapper.ToResult(loaded[i]));
+            }
+        }
+
+        /// <summary>Marks all remaining items as "not sent", so that the sender requests them again.</summary>
+        public void SkipRemaining()
+        {
+            while (NextIndex < Results.Length) Results[NextIndex++] = new PeerResult(PeerStatus.NotSent);
+        }
+
+        /// <summary>
+        /// Replaces every result that carries a value with "busy", because the message budget has no space for the
+        /// values.
+        /// </summary>
+        public BudgetReservation RejectValues()
+        {
+            for (int i = 0; i < Results.Length; i++)
+            {
+                bool hasValue = Results[i] is { Status: PeerStatus.Found, Value.IsEmpty: false };
+                if (hasValue) Results[i] = new PeerResult(PeerStatus.Busy);
+            }
+
+            Bytes = 0;
+            return BudgetReservation.None;
+        }
+    }
+}

@@ -1,0 +1,182 @@
+using System.Collections.Frozen;
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Migration;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Requests;
+
+namespace Pinyon.Operations.Inbound;
+
+/// <summary>
+/// Dispatches requests from other members to the same read and write paths that local callers use. A request for a key
+/// is served or redirected, but never forwarded.
+/// </summary>
+/// <param name="groups">This node's groups, by name.</param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="migrator">Migrates slots from this node to their new owners.</param>
+/// <param name="importer">Imports the slots that are assigned to this node.</param>
+/// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
+/// <param name="node">The node's shared clocks, counters and logger.</param>
+internal sealed class PeerRequestHandler(
+    FrozenDictionary<string, LocalGroup> groups,
+    ViewPublisher views,
+    SlotMigrator migrator,
+    SlotImporter importer,
+    MessageBudget budget,
+    NodeContext node)
+    : IPeerHandler
+{
+    /// <summary>
+    /// The metric tag for requests that name a group that this node does not have. A fixed value prevents remote
+    /// senders from creating arbitrary tag values.
+    /// </summary>
+    private const string UnknownGroup = "unknown";
+
+    private const int MaxLoggedNameLength = 100;
+
+    private readonly PeerReadHandler _readHandler = new(budget, node);
+
+    public required PubSubService Channels { get; init; }
+
+    public PeerHello Hello => node.Hello;
+
+    public IEnumerable<GroupWatermarks> Watermarks => node.Watermarks.All;
+
+    public void OnWatermarksReceived(GroupWatermarks watermarks) => node.Watermarks.Raise(watermarks);
+
+    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        // Resolve the view and the group once for the whole request.
+        ClusterView view = views.Current;
+        LocalGroup? group = groups.GetValueOrDefault(request.Group);
+        node.Counters.PeerRequests.Add(1);
+        using RequestMeasurement? watch = node.Meter.StartPeerRequest(
+            request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);
+        node.Clock.Observe(request.Header.Clock);
+        if (request.Header.RingChecksum != view.RingChecksum && request.Header.RingChecksum != 0) node.Counters.RingMismatches.Add(1);
+
+        GrantedLease? readLease = view.FindReadLease(request.Header);
+        views.ReadLeases.BeginRequest(readLease, request);
+        (PeerResult[] results, BudgetReservation share) = request.Operation switch
+        {
+            PeerOperation.RenewReadLease => ([], BudgetReservation.None),
+            PeerOperation.ImportSlots => (
+                [await migrator.HandleImportRequestAsync(request) with { Version = importer.RunId }], BudgetReservation.None),
+            PeerOperation.MigrateSlots => ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
+            PeerOperation.Publish => ([await Channels.ReceiveAsync(request.Items[0])], BudgetReservation.None),
+            _ when group is null => (HandleUnknownGroup(view, request), BudgetReservation.None),
+            PeerOperation.Get or PeerOperation.Load =>
+                await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
+            PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
+            PeerOperation.Explain or PeerOperation.Touch => await ReadMetadataAsync(group, view, request, cancellationToken),
+            PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
+            _ when request.Operation.IsLoadLeaseOperation() =>
+                ([await group.LoadLeases.HandleAsync(request, cancellationToken)], BudgetReservation.None),
+            _ when request.Operation.IsBroadcast() =>
+                (await ClearAsync(group, view, request, cancellationToken), BudgetReservation.None),
+            _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetReservation.None),
+        };
+        ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request);
+        if (watch is not null) watch.Result = RequestMeasurement.Answered;
+        // Report ring checksum 0 until this node has started to join, so that other members continue to use its
+        // fallback nodes.
+        ulong ring = importer.HasStarted ? view.RingChecksum : 0;
+        return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
+        {
+            Reservation = share,
+            LoadScheduler = request.Operation is PeerOperation.Load ? group?.LoaderScheduler : null,
+        };
+    }
+
+    // Builds the results for a group that this node does not have. Keys that another member owns are still redirected,
+    // because members can have different groups and the owner may have this one.
+    private PeerResult[] HandleUnknownGroup(ClusterView view, PeerRequest request)
+    {
+        if (view.Self.Weight > 0)
+        {
+            string name = request.Group[..Math.Min(request.Group.Length, MaxLoggedNameLength)];
+            node.Counters.LastMissingGroup = Uri.EscapeDataString(name);
+            node.Counters.MissingGroups.Add(1);
+        }
+
+        return [.. request.Items.Select(item =>
+            request.Operation.IsForOwner() && IsMoved(view, request, item.Key, out PeerResult moved)
+                ? moved
+                : new PeerResult(PeerStatus.NoSuchGroup))];
+    }
+
+    private static PeerResult[] InvalidateNearCache(LocalGroup group, PeerRequest request)
+    {
+        group.NearCache?.Invalidate(request);
+        return [.. request.Items.Select(_ => new PeerResult(PeerStatus.Found))];
+    }
+
+    // Applies a clear or a tag removal. If the sender's ring differs, the sender may not know every member that has
+    // slots, so this node also relays the request to all members in its own view.
+    private async ValueTask<PeerResult[]> ClearAsync(
+        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
+    {
+        PeerResult[] results = await group.Writes.WriteAsync(request, cancellationToken);
+        bool isSecondRound = request.Items[0].State is not null;
+        if (isSecondRound && !request.Header.IsFinal && request.Header.RingChecksum != view.RingChecksum)
+        {
+            await new Broadcaster(group, views, node).RelayAsync(request, cancellationToken);
+        }
+
+        return results;
+    }
+
+    // Serves an explain or touch request. Explain results list the lease holders and can be large, so the reply is
+    // limited in size and charged to the message budget.
+    private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ReadMetadataAsync(
+        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
+    {
+        var results = new PeerResult[request.Items.Length];
+        long bytes = 0;
+        for (int i = 0; i < results.Length; i++)
+        {
+            CacheKey key = request.Items[i].Key;
+            if (IsMoved(view, request, key, out PeerResult moved))
+            {
+                results[i] = moved;
+            }
+            else if (bytes >= PeerReadHandler.MaxReplyBytes)
+            {
+                results[i] = new PeerResult(PeerStatus.NotSent);
+            }
+            else
+            {
+                results[i] = request.Operation is PeerOperation.Touch ? group.Touch(key) : group.Explain(key);
+            }
+
+            bytes += results[i].Value.Length;
+            if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(cancellationToken))
+            {
+                throw new OperationCanceledException(cancellationToken);
+            }
+        }
+
+        return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
+            ? (results, share)
+            : ([.. results.Select(_ => new PeerResult(PeerStatus.Busy))], BudgetReservation.None);
+    }
+
+    private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ScanAsync(
+        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
+    {
+        PeerScanPage page = group.KeyScanner.ScanNextPage(view, request.Items[0].Scan!);
+        long bytes = page.Keys.Sum(static key => (long)key.Length);
+        return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
+            ? ([new PeerResult(PeerStatus.Found) { Page = page }], share)
+            : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
+    }
+
+    private bool IsMoved(ClusterView view, PeerRequest request, in CacheKey key, out PeerResult moved)
+    {
+        if (!view.ShouldRedirect(key.Slot, request.Header, out moved)) return false;
+        node.Counters.Redirects.Add(1);
+        return true;
+    }
+}

@@ -1,0 +1,291 @@
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Loading;
+using Pinyon.Loading.Leases;
+using Pinyon.Messages;
+using Pinyon.Migration.Transfer;
+using Pinyon.NearCaching;
+using Pinyon.Replication;
+using Pinyon.Store;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// The part of a group that is stored on this node. Owns the group's store and components, and serves reads and writes
+/// for local callers and other members alike.
+/// </summary>
+/// <remarks>
+/// The read methods assume that the caller has already checked that this node serves the key. <see cref="Writes"/>
+/// checks ownership itself, because the cluster view can change while a write is waiting.
+/// </remarks>
+internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
+{
+    private const int SweepEntriesPerTick = 2_000;
+
+    /// <summary>
+    /// The number of entries to sweep per tick while slots contain invalidated entries. It is high because those
+    /// entries must be removed before the slots migrate back to this node.
+    /// </summary>
+    private const int SlotSweepEntriesPerTick = 100_000;
+
+    /// <summary>The divisor of the group's memory that gives the budget for tag watermarks (1/64).</summary>
+    private const int WatermarkMemoryDivisor = 64;
+
+    /// <summary>The memory limit for active load leases, in bytes. It allows about 15,000 leases.</summary>
+    private const int MaxLoadLeaseBytes = 8 << 20;
+
+    /// <summary>
+    /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
+    /// </summary>
+    private static readonly TimeSpan MaxLoadWait = TimeSpan.FromDays(1);
+
+    private readonly NodeContext _node;
+    private readonly ViewPublisher _views;
+    private readonly long _budgetBytes;
+    private readonly EntryStore _store;
+    private readonly InvalidationWatermarks _watermarks;
+    private readonly EntryReader _reader;
+    private readonly LargeValueStore _largeValues;
+    private readonly InvalidationSweeper _sweeper;
+    private readonly HotKeyTracker _hotKeys;
+    private readonly Lock _tickLock = new();
+    private readonly ReadThroughLoader? _readThrough;
+
+    /// <summary>Creates the empty local store of a group and connects its components.</summary>
+    /// <param name="options">The group's options.</param>
+    /// <param name="budgetBytes">The group's total memory budget, in bytes.</param>
+    /// <param name="replicaTimeout">The time that a write waits for replicas.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="migrations">The slot migrations from this node that are in progress.</param>
+    /// <param name="node">The node's shared clocks, counters and logger.</param>
+    public LocalGroup(
+        GroupOptions options,
+        long budgetBytes,
+        TimeSpan replicaTimeout,
+        ViewPublisher views,
+        ActiveMigrations migrations,
+        NodeContext node)
+    {
+        Name = options.Name;
+        _node = node;
+        _views = views;
+        _budgetBytes = budgetBytes;
+        bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes);
+        long entryBytes = (hasNearCache ? NearCacheCoordinator.GetEntryBudget(budgetBytes) : budgetBytes) - budgetBytes / WatermarkMemoryDivisor;
+        _store = GroupStoreFactory.Create(options, entryBytes);
+        _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
+        _reader = new EntryReader(_store, _watermarks, node.Time);
+        _largeValues = new LargeValueStore(
+            new LargeValueReader(_reader, node.TimeProvider), new LargeValueWriter(_store, node.Time, node.TimeProvider));
+        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.Time);
+        _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
+        KeyScanner = new LocalKeyScanner(_store, _reader, node.Time, hasNoLoader: !options.HasLoader);
+        var writer = new EntryWriter(_store, node.Time) { MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes) };
+        var times = new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
+        FlightTable? flights = options.HasLoader ? new FlightTable() : null;
+        if (flights is not null)
+        {
+            var loaded = new LoadResultStore(_reader, writer, times, node.Clock, node.Time)
+            {
+                IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
+            };
+            _readThrough = new ReadThroughLoader(options, loaded, flights, this, Counters, node.TimeProvider);
+        }
+
+        NearCache = hasNearCache ? new NearCacheCoordinator(options.Name, budgetBytes, _hotKeys, _watermarks, views, node) : null;
+        LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, MaxLoadLeaseBytes, views, node);
+        Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node) { LoadLeases = LoadLeases };
+        node.Watermarks.Add(Invalidator);
+        var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.Time);
+        Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
+        SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node);
+        var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.Time);
+        var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
+        var keys = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views) { LoadLeases = LoadLeases };
+        var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
+        Writes = new WritePipeline(keys, received, NearCache, Replicas, views, node);
+    }
+
+    public string Name { get; }
+
+    public GroupCounters Counters { get; } = new();
+
+    /// <summary>The pipeline through which every write to this group passes.</summary>
+    public WritePipeline Writes { get; }
+
+    /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
+    public GroupInvalidator Invalidator { get; }
+
+    /// <summary>The group's invalidation watermarks, which record clears and tag removals.</summary>
+    public InvalidationWatermarks Watermarks => _watermarks;
+
+    /// <summary>The load leases that this node has granted to callers that run their own factories.</summary>
+    public LoadLeaseTable LoadLeases { get; }
+
+    /// <summary>The group's near cache and lease-holder tracking, or null if near caching is disabled.</summary>
+    public NearCacheCoordinator? NearCache { get; }
+
+    /// <summary>Sends this group's writes to its replicas, including writes that a replica missed.</summary>
+    public GroupReplicator Replicas { get; }
+
+    /// <summary>Streams this group's entries to another member during a slot migration.</summary>
+    public SlotStreamer SlotStreamer { get; }
+
+    /// <summary>Lists and counts the keys that this node owns in the group.</summary>
+    public LocalKeyScanner KeyScanner { get; }
+
+    /// <summary>Whether the group has a loader for missing keys.</summary>
+    public bool HasLoader => _readThrough is not null;
+
+    /// <summary>The scheduler on which the group's loader runs, or null if the group has no loader.</summary>
+    public TaskScheduler? LoaderScheduler => _readThrough?.Scheduler;
+
+    public GroupStatistics Statistics => new()
+    {
+        Gets = Counters.Gets.Value + Counters.L1Hits.Value,
+        Hits = Counters.Hits.Value + Counters.L1Hits.Value,
+        Loads = Counters.Loads.Value + Counters.FactoryCalls.Value,
+        LoadsDeduplicated = Counters.LoadsDeduplicated.Value + Counters.FactoryCalls.Value,
+        LocalLoads = Counters.LocalLoads.Value,
+        LocalLoadErrors = Counters.LocalLoadErrors.Value,
+        PeerLoads = Counters.PeerLoads.Value,
+        PeerErrors = Counters.PeerErrors.Value,
+        ServerRequests = Counters.ServerRequests.Value,
+        TagWatermarks = _watermarks.TagCount,
+        TagWatermarksMerged = _watermarks.MergedCount,
+        Store = _store.Statistics,
+        NearCache = NearCache?.Statistics ?? default,
+        Replicas = Replicas.Statistics,
+        BudgetBytes = _budgetBytes,
+    };
+
+    /// <inheritdoc cref="EntryStore.GetHotKeys"/>
+    public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.Time.Now);
+
+    // The read path: look the key up. On a miss in a group with a loader, look it up again under the key's lock, then
+    // join or start a single-flight load, which stores the result.
+
+    /// <summary>
+    /// Looks up a key in the local store without waiting or loading. A hit is counted, and starts a background refresh
+    /// if one is due.
+    /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="maxBytes">
+    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
+    /// </param>
+    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
+    {
+        EntryLookupResult lookup = _reader.Lookup(key, maxBytes);
+        RecordHit(key, lookup);
+        return lookup;
+    }
+
+    /// <summary>
+    /// Returns whether the store has any bytes for <paramref name="key"/>, without copying the value.
+    /// </summary>
+    public bool Contains(in CacheKey key) => _reader.GetLength(key) > 0;
+
+    /// <summary>
+    /// Handles a conditional get: checks whether the requester's cached version of the entry is still current.
+    /// </summary>
+    /// <returns>An "unchanged" result without the value, or null if the requester needs the value.</returns>
+    public PeerResult? CheckUnchanged(in PeerItem item)
+    {
+        if (item.ExpectedVersion == 0) return null;
+        EntryLookupResult lookup = _reader.Peek(item.Key, out _);
+        if (lookup.VisibleVersion != item.ExpectedVersion || lookup.Flags != item.Flags) return null;
+        RecordHit(item.Key, lookup);
+        return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
+    }
+
+    /// <summary>Looks up each key again and loads the missing keys. Requires a group with a loader.</summary>
+    /// <param name="keys">The keys, passed together so that a batch loader receives them in one call.</param>
+    /// <param name="timeout">The maximum time that the caller waits.</param>
+    /// <param name="cancellationToken">Cancels the wait. A shared load continues for its other callers.</param>
+    /// <returns>One outcome per key. The caller may resume on a loader thread and must not block that thread.</returns>
+    public ValueTask<LoadOutcome[]> LoadAsync(
+        IReadOnlyList<CacheKey> keys, TimeSpan timeout, CancellationToken cancellationToken) =>
+        _readThrough!.LoadAsync(keys, timeout < MaxLoadWait ? timeout : MaxLoadWait, cancellationToken);
+
+    /// <summary>Looks up a large value and returns it as a stream that reads directly from the store.</summary>
+    public EntryLookupResult Open(in CacheKey key)
+    {
+        EntryLookupResult lookup = _largeValues.Reader.Open(key);
+        RecordHit(key, lookup);
+        return lookup;
+    }
+
+    /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>
+    public PeerResult Touch(in CacheKey key)
+    {
+        EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
+        return lookup.State is EntryState.Found
+            ? PeerResultMapper.ToResult(lookup) with { Metadata = new PeerEntryMetadata(metadata.Length, TimeToIdle: metadata.TimeToIdle), NearCacheMilliseconds = 0 }
+            : new PeerResult(PeerStatus.NotFound);
+    }
+
+    /// <summary>
+    /// Returns diagnostic data for a key: the entry's metadata, whether the key is hot, and the names of the members
+    /// that have it in their near caches.
+    /// </summary>
+    public PeerResult Explain(in CacheKey key)
+    {
+        EntryLookupResult lookup = _reader.Peek(key, out _);
+        _hotKeys.Tick(_node.Time.Now); // Without a near cache, nothing else updates the set of hot keys.
+        PeerResult result = lookup.State is EntryState.Found ? PeerResultMapper.ToResult(lookup) : new PeerResult(PeerStatus.NotFound);
+        return result with
+        {
+            Value = NearCache is null ? default : LeaseHolderCodec.ToBytes(NearCache.GetHolderNames(key)),
+            IsHot = _hotKeys.Contains(key.Hash),
+            NearCacheMilliseconds = 0,
+        };
+    }
+
+    private void RecordHit(in CacheKey key, in EntryLookupResult lookup)
+    {
+        if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
+        Counters.Hits.Add(1);
+        if (lookup.IsRefreshDue) _readThrough?.Refresh(key);
+    }
+
+    // Load notifications and periodic maintenance.
+
+    /// <inheritdoc/>
+    void IFlightObserver.OnStored(Flight flight) => NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
+
+    /// <inheritdoc/>
+    void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights) => Replicas.ReplicateLoads(flights);
+
+    /// <summary>
+    /// Runs periodic maintenance: frees the memory of expired and invalidated entries, and drops expired leases.
+    /// </summary>
+    public void Tick(int maxWork)
+    {
+        if (!_tickLock.TryEnter()) return; // Skip this tick if the previous tick is still running.
+        try
+        {
+            _store.RemoveExpired(_node.Time.Now, maxWork);
+            _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
+            _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
+            NearCache?.Tick(_node.Time.Now, maxWork);
+            LoadLeases.Tick();
+            Invalidator.Tick(_views);
+        }
+        finally
+        {
+            _tickLock.Exit();
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        // Dispose the components in reverse order of creation. The using declarations dispose each one even if another
+        // throws.
+        using EntryStore store = _store;
+        await using NearCacheCoordinator? nearCache = NearCache;
+        using GroupReplicator replicas = Replicas;
+        if (_readThrough is not null) await _readThrough.DisposeAsync();
+    }
+}

@@ -1,0 +1,33 @@
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Messages;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Converts the results of local lookups and loads to the <see cref="PeerResult"/> values that replies carry.
+/// </summary>
+internal static class PeerResultMapper
+{
+    public static PeerResult ToResult(in EntryLookupResult lookup) => lookup.State switch
+    {
+        EntryState.Found => new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
+        {
+            NearCacheMilliseconds = lookup.NearCacheLifetime,
+            IsExpired = lookup.IsExpired,
+            Stream = lookup.Stream,
+        },
+        EntryState.TooLarge => new PeerResult(PeerStatus.NotSent),
+        _ => new PeerResult(PeerStatus.NotFound),
+    };
+
+    public static PeerResult ToResult(LoadOutcome outcome) => outcome.Status switch
+    {
+        LoadStatus.Found => new PeerResult(
+            PeerStatus.Found, outcome.Value, outcome.Flags, outcome.Version, outcome.TimeToLive),
+        LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
+        LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed, outcome.Value),
+        LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),
+        _ => new PeerResult(PeerStatus.Busy),
+    };
+}

@@ -1,0 +1,40 @@
+using Pinyon.Messages;
+using Pinyon.Store;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Helpers for conditional writes: evaluating the condition, building compare-and-set options and creating failure
+/// results.
+/// </summary>
+internal static class WriteRules
+{
+    /// <summary>Returns whether the item's write condition holds for the current entry.</summary>
+    /// <param name="item">The item that carries the condition and the expected version.</param>
+    /// <param name="visibleVersion">The entry's version as callers see it, or 0 if the key has no visible entry.</param>
+    public static bool IsConditionMet(in PeerItem item, ulong visibleVersion) => item.When switch
+    {
+        Condition.Always => true,
+        Condition.IfAbsent => visibleVersion == 0,
+        Condition.IfPresent => visibleVersion != 0,
+        _ => visibleVersion != 0 && visibleVersion == item.ExpectedVersion,
+    };
+
+    /// <summary>
+    /// Returns options that write <paramref name="version"/> only if the stored version is still
+    /// <paramref name="storedVersion"/>, where 0 means that nothing is stored.
+    /// </summary>
+    public static WriteOptions CompareAndSet(ulong storedVersion, ulong version) => storedVersion == 0
+        ? new WriteOptions(version, When: Condition.IfAbsent)
+        : new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: storedVersion);
+
+    /// <summary>
+    /// Returns a "condition failed" result that reports the entry's current version, or 0 if there is no entry.
+    /// </summary>
+    public static PeerResult ConditionFailed(ulong visibleVersion) => new(PeerStatus.ConditionFailed, Version: visibleVersion);
+
+    /// <summary>
+    /// Returns the result for a write that was rejected because its version would be past the write's deadline.
+    /// </summary>
+    public static PeerResult DeadlineExceeded(ulong version) => new(PeerStatus.DeadlineExceeded, Version: version);
+}

@@ -1,0 +1,52 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Replication;
+using Pinyon.Store;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Receives the large value of a write request into the store before the write starts, so that a slow sender blocks no
+/// other operation.
+/// </summary>
+/// <param name="largeValueWriter">Receives large values into the store.</param>
+/// <param name="replicated">Builds the entry prefix for a replicated value.</param>
+/// <param name="views">The source of the current cluster view.</param>
+internal sealed class WriteValueReceiver(LargeValueWriter largeValueWriter, ReplicaStore replicated, ViewPublisher views)
+{
+    /// <summary>
+    /// Reads the streamed value of a write request into an uncommitted entry, or returns the reason for rejecting it.
+    /// </summary>
+    /// <param name="request">A set or replication request with a single item whose value is a stream.</param>
+    /// <param name="cancellationToken">Cancels waiting for free space and receiving the value.</param>
+    /// <exception cref="IOException">The value was not received completely.</exception>
+    public async ValueTask<ReceivedValue> ReceiveAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        PeerItem item = request.Items[0];
+        ClusterView view = views.Current;
+        if (request.Operation.IsForOwner() && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved))
+        {
+            return new ReceivedValue(request, moved); // Redirect the write before reading any of the value.
+        }
+
+        // Do not wait for free space when receiving a replica. The owner pins the value while sending it, and must not
+        // be blocked by another member during that time (see ReplicationCall).
+        TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
+        (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
+            item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);
+        return uncommitted is not null
+            ? new ReceivedValue(request) { Uncommitted = uncommitted, Release = largeValueWriter.Release }
+            : new ReceivedValue(
+                request, new PeerResult(status is BeginWriteStatus.Busy ? PeerStatus.Busy : PeerStatus.TooLarge));
+    }
+
+    private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item)
+    {
+        EntryPrefix prefix = operation is PeerOperation.Replicate
+            ? replicated.CreatePrefix(item)
+            : EntryMutator.CreatePrefix(item);
+        return prefix.IsNeeded ? prefix.Encode([]) : [];
+    }
+}

@@ -1,0 +1,274 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Converts between one group's stored entries and replication messages: reads an entry's state on the sender, and
+/// merges it by version on the receiver.
+/// </summary>
+internal sealed class ReplicaStore(
+    EntryReader reader,
+    LargeValueReader largeValueReader,
+    EntryWriter writer,
+    InvalidationWatermarks watermarks,
+    HybridClock clock,
+    MonotonicTime time)
+{
+    // Replication is state-based. The owner sends the entry as it is at the time of sending, not the caller's
+    // operation. States can arrive twice, late or out of order, and the highest version wins:
+    //
+    //   owner                                       replica
+    //   x = 1, version 7   ──────────┐
+    //   x = 2, version 9   ──────────┼───────────►  stores version 9
+    //                                └───────────►  rejects version 7 and reports 9, which the owner already has
+    //
+    // If the replica reports a version that the owner does not have, another member with a faster clock wrote it, and
+    // that version would win after a failover. The owner therefore reissues its entry with a higher version, and sends
+    // it again.
+    //
+    // A tombstone that is dropped early raises the tombstone watermark, which rejects all older entries, including
+    // those that were never removed. So each entry carries the clock at which the sender still had it, and passes any
+    // watermark below that clock, because none of the sender's earlier removals can have been for this key. If the
+    // watermark is higher, the sender reads the entry again and resends it.
+
+    /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
+    /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
+    public bool TryRead(in ReplicaWrite write, out PeerItem item)
+    {
+        ulong knownUntil = GetKnownUntil(write);
+        EntryInfo info = default;
+        byte[]? stored = write.IsRemoval ? null : reader.ReadStored(write.Key, out info, PeerResult.MaxInlineValueLength);
+        item = stored is not null && IsReplicable(write, info, stored)
+            ? CreateItem(write, stored, info, knownUntil)
+            : CreateRemovalItem(write);
+        return info.Length <= PeerResult.MaxInlineValueLength;
+    }
+
+    /// <summary>
+    /// Reads the state of a key with a large value for replication, as a stream over pinned store memory. Waits while
+    /// too much memory is pinned.
+    /// </summary>
+    /// <returns>The item to send, or null if the value could not be pinned in time.</returns>
+    public async ValueTask<PeerItem?> OpenAsync(
+        ReplicaWrite write, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        ulong knownUntil = GetKnownUntil(write);
+        if (await largeValueReader.PinEntryAsync(write.Key, timeout, cancellationToken) is not { } pinned) return null;
+        if (IsReplicable(write, pinned.Info, pinned.Prefix))
+        {
+            return CreateItem(write, pinned.Prefix, pinned.Info, knownUntil) with { Value = default, Stream = pinned.Stream };
+        }
+
+        pinned.Stream?.Dispose();
+        return CreateRemovalItem(write);
+    }
+
+    /// <summary>
+    /// Assigns a key's current state a new version that is higher than a conflicting version on a replica.
+    /// </summary>
+    /// <param name="write">The write that the replica rejected.</param>
+    /// <param name="conflictingVersion">The conflicting version that the replica has.</param>
+    /// <param name="previousVersion">
+    /// The key's previous version, which is that of the write unless a later write has replaced it.
+    /// </param>
+    /// <returns>
+    /// The new version. 0 if the local version is already higher, or if the replica's version is more than a day ahead,
+    /// which no member's clock follows.
+    /// </returns>
+    public ulong Reissue(in ReplicaWrite write, ulong conflictingVersion, out ulong previousVersion)
+    {
+        // Issue the version before reading the entry, so that any clear from now on has a higher version.
+        previousVersion = write.Version;
+        clock.Observe(conflictingVersion);
+        if (!clock.IsPlausible(conflictingVersion)) return 0;
+        ulong version = clock.Next(conflictingVersion);
+
+        if (write.IsRemoval)
+        {
+            var tombstoneOptions = new WriteOptions(
+                version, ExpiresAt: time.Now + ExpirationPolicy.TombstoneLifetime, When: Condition.IfAbsent);
+            return writer.Remove(write.Key, tombstoneOptions).Status is WriteStatus.NotFound ? version : 0;
+        }
+
+        EntryLookupResult lookup = reader.Peek(write.Key, out EntryMetadata entry);
+        previousVersion = lookup.Version;
+        // Otherwise a later write is already above the replica's version.
+        bool isRefused = previousVersion == write.Version || previousVersion < conflictingVersion;
+        return lookup.State is not EntryState.Absent && isRefused
+            && writer.Expire(
+                write.Key,
+                new WriteOptions(version, 0, entry.RemoveAt, entry.TimeToIdle, Condition.IfVersion, previousVersion)).Status
+                is WriteStatus.Stored
+            ? version
+            : 0;
+    }
+
+    /// <summary>Applies a replicated entry or removal, unless this node has a higher version.</summary>
+    /// <remarks>
+    /// A version that is more than a day ahead is rejected, just as the clock rejects such a reading. Every later write
+    /// of the key would need a higher version, and would move this node's clock that far ahead.
+    /// </remarks>
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="notAfter">The clock value after which the item is rejected.</param>
+    /// <param name="received">
+    /// The uncommitted entry that holds the value, if the value was received directly into the store.
+    /// </param>
+    /// <param name="hasChanged">Set to true if the item changed this node's state.</param>
+    /// <returns>
+    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>Late</c>; or
+    /// <c>Busy</c> if the sender should retry.
+    /// </returns>
+    public PeerResult Apply(in PeerItem item, ulong notAfter, UncommittedEntry? received, out bool hasChanged)
+    {
+        PeerEntryState state = item.State!;
+        hasChanged = false;
+        ulong now = clock.Now;
+        if (now > notAfter || (state.Version > now && !clock.IsPlausible(state.Version)))
+        {
+            return new PeerResult(PeerStatus.DeadlineExceeded, Version: now);
+        }
+
+        // A removal counts as a change only once. Otherwise two members that both serve a slot would forward it to each
+        // other forever.
+        bool mayBeNew = state.IsRemoved && item.TimeToLive > 0 && state.Version > writer.GetTombstoneWatermark(item.Key);
+        WriteResult result = state.IsRemoved ? Remove(item, state) : Write(item, state, received);
+        hasChanged = result.Status is WriteStatus.Stored or WriteStatus.Removed
+            || (result is { Status: WriteStatus.NotFound, CurrentVersion: 0 } && mayBeNew);
+        return result.Status switch
+        {
+            WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
+            WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) => new(PeerStatus.Busy),
+            WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
+                new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
+            _ => new PeerResult(PeerStatus.Stored, Version: state.Version),
+        };
+    }
+
+    /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
+    public void RemoveIfUnchanged(in ReplicaWrite write) => writer.Remove(
+        write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, ExpectedVersion: write.Version));
+
+    /// <summary>
+    /// Returns true if the write's entry is provisional, meaning that it was loaded by a fallback node, or if the entry
+    /// no longer exists.
+    /// </summary>
+    public bool MayBeProvisional(in ReplicaWrite write)
+    {
+        ulong version = reader.Peek(write.Key, out EntryMetadata entry).Version;
+        return version == 0 || (version == write.Version && entry.IsProvisional);
+    }
+
+    /// <summary>
+    /// Makes a provisional entry, loaded by a fallback node, lose against regular entries even if its version is
+    /// higher. A local provisional entry is removed, and an incoming one is rejected if this node has a regular entry
+    /// or tombstone.
+    /// </summary>
+    /// <returns>True if the item should be applied.</returns>
+    public bool ResolveProvisional(in PeerItem item)
+    {
+        ulong version = reader.Peek(item.Key, out EntryMetadata entry).Version;
+        if (item.State!.IsProvisional) return entry.IsProvisional || writer.HasNoEntryOrTombstone(item.Key);
+        if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, version));
+        return true;
+    }
+
+    // Creates the removal that is sent for a missing entry. If the entry was only dropped or evicted, the removal gets
+    // the preceding version. It then removes older values on the receiver, but not this same entry, which may have
+    // arrived by another route.
+    private static PeerItem CreateRemovalItem(in ReplicaWrite write) =>
+        new(write.Key, TimeToLive: write.IsRemoval ? ExpirationPolicy.TombstoneLifetime : 0)
+        {
+            State = new PeerEntryState(write.IsRemoval ? write.Version : write.Version - 1) { IsRemoved = true },
+        };
+
+    // Returns the clock up to which the key is known not to have been removed. That is 0 for a fallback write, because
+    // a fallback node does not know the owner's removals.
+    private ulong GetKnownUntil(in ReplicaWrite write) => write.IsFallbackWrite ? 0 : clock.Now;
+
+    // Returns true if the stored entry may be replicated. A cleared entry may not. Nor may a provisional load that took
+    // the place of a lost fallback write, because it would lose against the value that the write replaced.
+    private bool IsReplicable(in ReplicaWrite write, in EntryInfo info, byte[] stored)
+    {
+        EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
+        return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key.Slot, prefix.Tags)
+            && !(prefix.IsProvisional && write.IsFallbackWrite && info.Version != write.Version);
+    }
+
+    private PeerItem CreateItem(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
+    {
+        EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
+        // Avoid reading the clock for entries that never expire, which are the majority.
+        long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
+        long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
+        ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
+        return new PeerItem(write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
+        {
+            TimeToIdle = info.TimeToIdle,
+            Tags = prefix.Tags.IsEmpty ? default : TagList.Decode(prefix.Tags),
+            State = new PeerEntryState(info.Version)
+            {
+                IsNegative = prefix.IsNegative,
+                IsProvisional = prefix.IsProvisional,
+                RefreshIn = ExpirationPolicy.ToRemaining(prefix.RefreshAt, now),
+                StaleIfError = ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
+            },
+        };
+    }
+
+    /// <summary>
+    /// Builds the entry prefix (flags, refresh time, expiration and tags) that is stored before a replicated value.
+    /// </summary>
+    public EntryPrefix CreatePrefix(in PeerItem item) => new()
+    {
+        IsNegative = item.State!.IsNegative,
+        IsProvisional = item.State.IsProvisional,
+        RefreshAt = item.State.RefreshIn == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.State.RefreshIn, time.Now),
+        ExpiresAt = item.TimeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
+        Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
+    };
+
+    private WriteResult Write(in PeerItem item, PeerEntryState state, UncommittedEntry? received)
+    {
+        EntryPrefix prefix = CreatePrefix(item);
+        long expiresAt = prefix.ExpiresAt;
+        if (watermarks.IsInvalidated(state.Version, item.Key.Slot, prefix.Tags))
+        {
+            return new WriteResult(WriteStatus.ConditionFailed, watermarks.Highest);
+        }
+
+        WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, new WriteOptions(
+            state.Version,
+            item.Flags,
+            expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, state.StaleIfError),
+            item.TimeToIdle,
+            Condition.IfNewer,
+            item.ExpectedVersion), received);
+        if (result.Status is WriteStatus.TooLarge)
+        {
+            // The new value does not fit, so remove the old value, which is now stale.
+            writer.Remove(item.Key, new WriteOptions(state.Version, When: Condition.IfNewer));
+        }
+
+        return result;
+    }
+
+    private WriteResult Remove(in PeerItem item, PeerEntryState state) => writer.Remove(
+        item.Key,
+        new WriteOptions(
+            state.Version,
+            ExpiresAt: ExpirationPolicy.ToAbsolute(Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
+            When: Condition.IfNewer));
+
+    private bool IsRejectedByWatermark(in PeerItem item, ulong refusedBy) =>
+        item.ExpectedVersion != 0 && refusedBy >= item.ExpectedVersion && refusedBy == writer.GetTombstoneWatermark(item.Key);
+
+    // Returns true if this node already has the same entry, which can arrive twice. A tombstone with the same version
+    // does not match, and wins over the entry.
+    private bool HasVersion(in PeerItem item, PeerEntryState state, ulong current) =>
+        current == state.Version && reader.Peek(item.Key, out _).Version == state.Version;
+}

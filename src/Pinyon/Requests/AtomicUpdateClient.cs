@@ -1,0 +1,109 @@
+using System.Buffers.Text;
+using Pinyon.Entries;
+using Pinyon.Messages;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The caller's side of atomic updates such as increment and append. Validates the arguments, sends the update to the
+/// key's owner and decodes the result.
+/// </summary>
+internal sealed class AtomicUpdateClient(RequestRouter router)
+{
+    private const string UnexpectedReplyMessage = "The reply from the key's owner does not match the request.";
+
+    private const string NotPositiveMessage = "The time to live and the time to idle must be positive or null.";
+
+    public async ValueTask<long> IncrementAsync(
+        CacheKey key, long delta, CacheValue initialValue, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, initialValue) with { Update = new(PeerUpdateKind.Increment, delta) };
+        PeerResult result = await SendUpdateAsync(item, cancellationToken);
+        return Utf8Parser.TryParse(result.Value.Span, out long sum, out int read) && read == result.Value.Length
+            ? sum
+            : throw CreateOutcomeUnknown();
+    }
+
+    public async ValueTask<long> AppendAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.Append) };
+        return GetMetadata(await SendUpdateAsync(item, cancellationToken)).Length;
+    }
+
+    public async ValueTask<long> SetRangeAsync(
+        CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        if (value.Bytes.IsEmpty)
+        {
+            return await TouchAsync(key, cancellationToken) is { } entry ? entry.Length : 0;
+        }
+
+        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.SetRange, offset) };
+        return GetMetadata(await SendUpdateAsync(item, cancellationToken)).Length;
+    }
+
+    public async ValueTask<CacheEntry?> GetAndSetAsync(
+        CacheKey key, CacheValue value, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.GetAndSet) };
+        return ToPreviousEntry(await SendUpdateAsync(item, cancellationToken));
+    }
+
+    public async ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key) with { Update = new(PeerUpdateKind.GetAndRemove) };
+        return ToPreviousEntry(await SendUpdateAsync(item, cancellationToken));
+    }
+
+    /// <summary>
+    /// Changes an entry's time to live, and optionally its time to idle, as <paramref name="kind"/> specifies.
+    /// </summary>
+    /// <returns>True if the entry exists and was changed.</returns>
+    public async ValueTask<bool> SetExpirationAsync(
+        CacheKey key,
+        PeerUpdateKind kind,
+        TimeSpan? timeToLive,
+        TimeSpan? timeToIdle,
+        CancellationToken cancellationToken)
+    {
+        if (timeToLive <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToLive), NotPositiveMessage);
+        if (timeToIdle <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToIdle), NotPositiveMessage);
+
+        PeerItem item = ItemMapper.ToItem(key) with
+        {
+            TimeToLive = ExpirationPolicy.ToMilliseconds(timeToLive),
+            TimeToIdle = ExpirationPolicy.ToMilliseconds(timeToIdle),
+            Update = new(kind),
+        };
+        return (await SendUpdateAsync(item, cancellationToken)).Status is PeerStatus.Found;
+    }
+
+    public async ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        PeerResult result = await router.ExecuteAsync(PeerOperation.Touch, ItemMapper.ToItem(key), cancellationToken);
+        if (result.Status is PeerStatus.NotFound) return null;
+
+        PeerEntryMetadata metadata = result.Metadata ?? throw new CacheException(CacheFailure.InvalidReply, UnexpectedReplyMessage);
+        return new CacheEntryInfo(
+            metadata.Length,
+            result.Flags,
+            result.Version,
+            ItemMapper.ToTimeSpan(result.TimeToLive),
+            ItemMapper.ToTimeSpan(metadata.TimeToIdle));
+    }
+
+    private ValueTask<PeerResult> SendUpdateAsync(in PeerItem item, CancellationToken cancellationToken) =>
+        router.ExecuteAsync(PeerOperation.Update, item, cancellationToken);
+
+    private static CacheEntry? ToPreviousEntry(in PeerResult result) => result.Status is PeerStatus.Found
+        ? new CacheEntry(
+            result.Value, result.Flags, GetMetadata(result).OldVersion, ItemMapper.ToTimeSpan(result.TimeToLive))
+        : null;
+
+    private static PeerEntryMetadata GetMetadata(in PeerResult result) => result.Metadata ?? throw CreateOutcomeUnknown();
+
+    // Creates the error for an update that was sent, but whose reply does not show whether it was applied.
+    private static CacheException CreateOutcomeUnknown() =>
+        new(CacheFailure.OutcomeUnknown, $"The write may or may not have been applied: {UnexpectedReplyMessage}");
+}

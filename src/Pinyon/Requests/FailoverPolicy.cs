@@ -1,0 +1,97 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Decides whether, when and where to retry the items of a request after their member became unreachable.
+/// </summary>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks.</param>
+internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
+{
+    // Each link tracks whether its member is down, and that state selects the target of a retry: the next member in the
+    // slot's preference list, or the same member over a new connection. The time of the retry depends on the request:
+    //
+    //   a read, or a request that was never sent   immediately
+    //   a plain write; the process has exited      immediately, because nothing can apply the first attempt any more
+    //   a plain write; the member is unresponsive  after the first attempt's deadline has passed. Any earlier, and
+    //                                              a frozen member could wake up and apply it over newer writes.
+    //   a plain write; the connection broke        never, if the member is reachable again at once: it may have applied
+    //                                              the write, and a retry would undo other callers' later writes
+    //   a conditional write or an update           never, because the outcome is unknown
+    //
+    // A fallback node refuses a write while it can reach a member that precedes it in the preference list. This node
+    // then pings that member too, because it may have just recovered. If it is still down, the write is retried at the
+    // fallback node, which may not have detected the failure yet.
+
+    /// <summary>
+    /// The maximum number of failover retries per request. The link states usually settle after one or two.
+    /// </summary>
+    public const int MaxRetries = 6;
+
+    /// <summary>The delay before retrying a write that a fallback node refused.</summary>
+    private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// The deadline of a single attempt of a plain write, measured from sending. A member does not apply the attempt
+    /// after this time.
+    /// </summary>
+    public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
+
+    /// <summary>
+    /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
+    /// </summary>
+    /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
+    public async ValueTask<List<Batch<RequestTarget>>> PlanRetriesAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        HashSet<MemberLink> possiblyRecovered = [];
+        HashSet<MemberLink> broken = [];
+        HashSet<MemberLink> unresponsive = [];
+        for (int index = 0; index < call.Outcomes.Length; index++)
+        {
+            ItemOutcome answer = call.Outcomes[index];
+            int slot = call.Items[index].Key.Slot;
+            if (answer.IsRefused) possiblyRecovered.UnionWith(call.View.GetPrecedingLinks(slot, answer.Rank));
+            if (!IsInDoubtWrite(call, answer) || answer.FailedLink is not { } link) continue;
+            (answer.WasUnresponsive ? unresponsive : broken).Add(link);
+        }
+
+        await Task.WhenAll(possiblyRecovered.Union(broken).Select(link => link.ProbeAsync()));
+        unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
+        broken.RemoveWhere(link => link.State is LinkState.Down);
+        if (unresponsive.Count > 0)
+        {
+            // A large or conditional write can be applied until the request's deadline, so a retry is never safe.
+            if (!call.IsSmallAndUnconditional) return [];
+            long safeRetryTime = call.SentAt + (long)WriteAttemptTimeout.TotalMilliseconds + 1;
+            if (safeRetryTime - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];
+            await node.Time.DelayUntilAsync(safeRetryTime, cancellationToken);
+        }
+
+        call.View = views.Current;
+        List<Batch<RequestTarget>> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
+        bool wasRefused = next.Exists(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
+        if (wasRefused) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
+        return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
+    }
+
+    /// <summary>
+    /// Returns whether the item is a write that the unreachable member may have applied or may still apply.
+    /// </summary>
+    private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome answer) => answer.MayBeApplied && call.Operation.IsWrite();
+
+    private static RequestTarget? SelectRetryTarget(RoutedRequest call, int index, HashSet<MemberLink> broken)
+    {
+        ItemOutcome answer = call.Outcomes[index];
+        if (!answer.NeedsFailover) return null;
+        bool mayBeApplied = IsInDoubtWrite(call, answer) && answer.FailedLink is { } link && broken.Contains(link);
+        if (mayBeApplied) return null;
+
+        if (IsInDoubtWrite(call, answer)) call.SaveFirstError(index);
+
+        RequestTarget next = call.GetTarget(index);
+        bool isRefusalFinal = answer.IsRefused && next.Rank >= answer.Rank && call.Operation.DependsOnEntry(call.Items[index]);
+        return isRefusalFinal ? null : next;
+    }
+}

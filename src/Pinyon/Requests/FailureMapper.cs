@@ -1,0 +1,96 @@
+using System.Text;
+using Pinyon.Messages;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Converts transport errors and failure statuses from other members into the <see cref="CacheException"/> that callers
+/// receive.
+/// </summary>
+internal static class FailureMapper
+{
+    private const string FallbackRefusedMessage =
+        "The key's owner is unreachable, and no fallback node can accept this write.";
+
+    /// <summary>
+    /// Converts a transport error into the exception for one item. A conditional write or an update that may have been
+    /// applied becomes <see cref="CacheFailure.OutcomeUnknown"/>.
+    /// </summary>
+    public static CacheException ToException(PeerException exception, PeerOperation operation, in PeerItem item)
+    {
+        if (!WasNotApplied(exception, item) && operation.DependsOnEntry(item))
+        {
+            string message = $"The write may or may not have been applied: {exception.Message}";
+            return new CacheException(CacheFailure.OutcomeUnknown, message, exception);
+        }
+
+        // "Busy" guarantees that a write was not applied. Here only the reply was rejected and the write may have been
+        // applied, so report a timeout instead.
+        if (exception is { IsReplyFailure: true, Failure: PeerFailure.Busy } && operation.IsWrite())
+        {
+            return new CacheException(CacheFailure.TimedOut, exception.Message, exception);
+        }
+
+        return ToException(exception);
+    }
+
+    /// <summary>
+    /// Wraps a member's result as the item's outcome. A status that is not valid for the operation becomes an error.
+    /// </summary>
+    public static ItemOutcome ToOutcome(in PeerResult result, PeerOperation operation, in PeerItem item)
+    {
+        if (operation.IsValidResult(item, result.Status)) return new ItemOutcome(result);
+
+        string message = $"The member replied {result.Status}, which is not a valid reply to a {operation} request.";
+        return new ItemOutcome(default, ToException(new PeerException(PeerFailure.InvalidMessage, message), operation, item));
+    }
+
+    private static CacheException ToException(PeerException exception)
+    {
+        CacheFailure failure = exception.Failure switch
+        {
+            PeerFailure.Unreachable => CacheFailure.OwnerUnreachable,
+            PeerFailure.TimedOut => CacheFailure.TimedOut,
+            PeerFailure.TooLarge => CacheFailure.TooLarge,
+            PeerFailure.Busy => CacheFailure.Busy,
+            _ => CacheFailure.InvalidReply,
+        };
+        return new CacheException(failure, exception.Message, exception);
+    }
+
+    /// <summary>
+    /// Converts an outcome with a failure status, such as "moved" or "busy", into an outcome with the matching
+    /// exception. Other outcomes are returned unchanged.
+    /// </summary>
+    public static ItemOutcome ResolveStatus(ItemOutcome answer) => answer.Error is not null ? answer : answer.Result.Status switch
+    {
+        PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
+        PeerStatus.DeadlineExceeded => Fail(
+            CacheFailure.DeadlineExceeded, "The write reached the key's owner after its deadline. Check the members' clocks."),
+        PeerStatus.TooLarge => Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
+        PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
+        PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
+        PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(answer.Result.Value.Span)),
+        PeerStatus.Busy => Fail(
+            CacheFailure.Busy,
+            "The key's owner is overloaded: it could not start the load in time, or has no free space for the value."),
+        PeerStatus.TimedOut => Fail(CacheFailure.TimedOut, "The key was not loaded in time."),
+        PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
+        PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
+        PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
+        _ => answer,
+    };
+
+    // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
+    // An update that returns the old value is excluded, because its reply may have caused the rejection.
+    private static bool WasNotApplied(PeerException exception, in PeerItem item)
+    {
+        if (exception.WasNeverSent) return true;
+
+        bool wasRejected = exception is { IsReplyFailure: false, Failure: PeerFailure.TooLarge or PeerFailure.Busy };
+        return wasRejected && item.Update is not { ReturnsOldValue: true };
+    }
+
+    private static ItemOutcome Fail(CacheFailure failure, string message) =>
+        new(default, new CacheException(failure, message));
+}

@@ -1,0 +1,84 @@
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Text;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Converts between the types of the public API and the items and results that members exchange. Invalid arguments
+/// throw immediately.
+/// </summary>
+internal static class ItemMapper
+{
+    private const long MaxMilliseconds = long.MaxValue / TimeSpan.TicksPerMillisecond;
+
+    public static void ThrowIfEmpty(in CacheKey key)
+    {
+        if (key.IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(key));
+    }
+
+    public static PeerItem ToItem(CacheKey key)
+    {
+        ThrowIfEmpty(key);
+        return new PeerItem(key);
+    }
+
+    public static PeerItem ToItem(CacheKey key, in CacheValue value)
+    {
+        if (value.TimeToLive <= TimeSpan.Zero || value.TimeToIdle <= TimeSpan.Zero)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(value), "The time to live and the time to idle must be positive or null.");
+        }
+
+        IReadOnlyList<string> tags = value.Tags ?? [];
+        if (LoadResultValidator.Validate(tags) is { } error)
+        {
+            throw new ArgumentException(error, nameof(value));
+        }
+
+        return ToItem(key) with
+        {
+            Value = value.Bytes,
+            Flags = value.Flags,
+            IsHot = value.IsHot,
+            TimeToLive = ExpirationPolicy.ToMilliseconds(value.TimeToLive),
+            TimeToIdle = ExpirationPolicy.ToMilliseconds(value.TimeToIdle),
+            Tags = tags.Count == 0
+                ? default
+                : [.. tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag))],
+        };
+    }
+
+    public static PeerItem ToTagItem(string tag)
+    {
+        if (LoadResultValidator.Validate([tag]) is { } error)
+        {
+            throw new ArgumentException(error, nameof(tag));
+        }
+
+        return new PeerItem(new CacheKey(StrictUtf8.GetBytes(tag)));
+    }
+
+    public static CacheEntry? ToEntry(in PeerResult result) => result.Status is PeerStatus.Found
+        ? new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
+        {
+            Stream = result.Stream,
+        }
+        : null;
+
+    public static CacheEntry ToEntry(in EntryLookupResult lookup) =>
+        new(lookup.Value, lookup.Flags, lookup.Version, ToTimeSpan(lookup.TimeToLive));
+
+    /// <summary>
+    /// Converts a remaining time in milliseconds to a <see cref="TimeSpan"/>. Zero means "no expiration" and becomes
+    /// null; a time that is too long is capped at <see cref="TimeSpan.MaxValue"/>.
+    /// </summary>
+    public static TimeSpan? ToTimeSpan(long milliseconds) => milliseconds switch
+    {
+        0 => null,
+        > MaxMilliseconds => TimeSpan.MaxValue,
+        _ => TimeSpan.FromMilliseconds(milliseconds),
+    };
+}

@@ -1,0 +1,38 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Routing;
+using Pinyon.Timing;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Builds a <see cref="KeyExplanation"/> from this node's slot table and the entry's metadata at the key's owner.
+/// </summary>
+internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, NodeContext node)
+{
+    /// <summary>The number of fallback nodes that an explanation lists after the owner.</summary>
+    private const int FallbackNodeCount = 2;
+
+    public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        ClusterView view = views.Current;
+        SlotTable slots = view.Slots;
+        PeerResult result = await router.ExecuteAsync(PeerOperation.Explain, ItemMapper.ToItem(key), cancellationToken);
+        bool isFound = result.Status is PeerStatus.Found;
+        return new KeyExplanation
+        {
+            Slot = key.Slot,
+            Owner = view.GetAssignedOwner(key.Slot),
+            FallbackNodes = [.. slots.Replicas(key.Slot, FallbackNodeCount).Select(next => view.Members[next])],
+            Replicas = [.. slots.Replicas(key.Slot, router.LocalGroup.Replicas.ReplicaCount)
+                .Select(replica => view.Members[replica])],
+            IsFound = isFound,
+            Version = result.Version,
+            Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
+            TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
+            IsHot = result.IsHot,
+            LeaseHolders = LeaseHolderCodec.FromBytes(result.Value),
+        };
+    }
+}

@@ -1,0 +1,73 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Exposes a group as the distributed tier (L2) of an in-process object cache (L1). Reads return a change token that
+/// indicates how long the L1 object remains valid.
+/// </summary>
+internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeContext node)
+{
+    private readonly Broadcaster _broadcaster = new(router.LocalGroup, views, node) { SkipUnreachableMembers = true };
+
+    public NodeContext Node => node;
+
+    public GroupCounters Counters => router.LocalGroup.Counters;
+
+    /// <inheritdoc cref="Loading.Leases.LoadLeaseTable.LoadTimeoutMilliseconds"/>
+    public long LoadTimeoutMilliseconds => router.LocalGroup.LoadLeases.LoadTimeoutMilliseconds;
+
+    /// <summary>
+    /// The group's invalidation watermarks, which record clears and tag removals. Every member has them, including lite
+    /// members.
+    /// </summary>
+    public InvalidationWatermarks Watermarks { get; } = router.LocalGroup.Watermarks;
+
+    /// <summary>
+    /// Reads an entry from its owner, and requests permission to cache it in L1 even if the key is rarely read.
+    /// </summary>
+    /// <param name="item">The key, with the version and flags of the entry that the caller already has, if any.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>
+    /// The result (found, unchanged or not found) and a change token. If the token is null, the result must not be
+    /// cached.
+    /// </returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<(PeerResult Result, EntryChangeToken? Permit)> ReadAsync(
+        PeerItem item, CancellationToken cancellationToken)
+    {
+        // A key that this node owns needs no read lease. A write first marks the key's stripe, then increments the
+        // key's change counter, and is then applied. So if the stripe is unmarked after the token was created, every
+        // write has either completed or will still increment the counter and invalidate the token.
+        router.LocalGroup.Counters.Gets.Add(1);
+        NearCacheCoordinator? nearCache = item.IsHot ? router.LocalGroup.NearCache : null;
+        EntryChangeToken? changeToken = nearCache?.CreateChangeToken(item.Key);
+        var call = new RoutedRequest(views.Current, PeerOperation.Get, [item], router.CreateDeadline());
+        bool isStableLocalKey = call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false;
+        long sentAt = node.Time.Now;
+
+        PeerResult result = await router.ExecuteAsync(call, cancellationToken);
+        if (!isStableLocalKey && call.ReadLease is null) return (result, null);
+        changeToken?.Grant(call.ReadLease, sentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime));
+        return (result, changeToken);
+    }
+
+    /// <inheritdoc cref="RequestRouter.ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
+    public ValueTask<PeerResult> ExecuteAsync(
+        PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
+        router.ExecuteAsync(operation, item, cancellationToken);
+
+    /// <summary>Invalidates the entries with a tag, or the whole group, on all reachable members.</summary>
+    /// <param name="tag">The tag to invalidate, or null to clear the whole group.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <exception cref="CacheException">The operation failed on some members, which the message lists.</exception>
+    public ValueTask ClearAsync(string? tag, CancellationToken cancellationToken) => tag is null
+        ? _broadcaster.BroadcastAsync(PeerOperation.Clear, default, router.CreateDeadline(), cancellationToken)
+        : _broadcaster.BroadcastAsync(PeerOperation.RemoveTag, new PeerItem(tag), router.CreateDeadline(), cancellationToken);
+}

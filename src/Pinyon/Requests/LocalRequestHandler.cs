@@ -1,0 +1,95 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Operations;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Executes the items of a local caller's request that this node serves itself, with the same semantics as a request
+/// from another member.
+/// </summary>
+internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher views, NodeContext node)
+{
+    public async ValueTask HandleAsync(RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken)
+    {
+        PeerItem[] items = call.GetItems(batch.Indexes);
+        var header = new PeerHeader(call.View.RingChecksum, node.Clock.Now, batch.Target.IsFinal, NotAfter: ulong.MaxValue)
+        {
+            FallbackRank = batch.Target.Rank,
+            WaitMilliseconds = call.Operation is PeerOperation.AcquireLoadLease ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0,
+        };
+        if (!call.Operation.IsWrite() && RedirectForeignItems(call, batch, header) is { Count: > 0 } moved)
+        {
+            List<int> localIndexes = [.. batch.Indexes.Except(moved)];
+            if (localIndexes.Count > 0) await HandleAsync(call, new(batch.Target, localIndexes), cancellationToken);
+            return;
+        }
+
+        var request = new PeerRequest(call.Operation, localGroup.Name, header, items);
+        PeerResult[] results = call.Operation switch
+        {
+            PeerOperation.Load or PeerOperation.Get => await ReadAsync(call, items, cancellationToken),
+            PeerOperation.Touch => [.. items.Select(item => localGroup.Touch(item.Key))],
+            PeerOperation.Explain => [.. items.Select(item => localGroup.Explain(item.Key))],
+            _ when call.Operation.IsLoadLeaseOperation() => [await localGroup.LoadLeases.HandleAsync(request, cancellationToken)],
+            _ => await localGroup.Writes.WriteAsync(request, cancellationToken),
+        };
+        if (!call.StreamsLargeValue && results[0].Stream is not null)
+        {
+            // Buffer the large previous value that an update returned as a stream.
+            results[0] = await results[0].ReadToEndAsync(cancellationToken);
+        }
+
+        for (int i = 0; i < results.Length; i++)
+        {
+            call.Outcomes[batch.Indexes[i]] = new ItemOutcome(results[i]) { Rank = batch.Target.OutcomeRank };
+        }
+    }
+
+    /// <summary>
+    /// Records a redirect for each item whose slot is currently served by another member, and returns the indexes of
+    /// those items. Writes make this check at the write barrier instead.
+    /// </summary>
+    private List<int> RedirectForeignItems(RoutedRequest call, Batch<RequestTarget> batch, in PeerHeader header)
+    {
+        ClusterView view = views.Current;
+        List<int> moved = [];
+        foreach (int index in batch.Indexes)
+        {
+            if (!view.ShouldRedirect(call.Items[index].Key.Slot, header, out PeerResult result)) continue;
+            call.Outcomes[index] = new ItemOutcome(result) { Rank = batch.Target.OutcomeRank };
+            moved.Add(index);
+        }
+
+        return moved;
+    }
+
+    private async ValueTask<PeerResult[]> ReadAsync(
+        RoutedRequest call, PeerItem[] items, CancellationToken cancellationToken)
+    {
+        if (call.StreamsLargeValue && localGroup.Lookup(items[0].Key, PeerResult.MaxInlineValueLength).State is EntryState.TooLarge)
+        {
+            EntryLookupResult lookup = localGroup.Open(items[0].Key);
+            if (!lookup.IsMissing) return [PeerResultMapper.ToResult(lookup)];
+        }
+
+        if (call.Operation is PeerOperation.Get || !localGroup.HasLoader)
+        {
+            return [.. items.Select(item => localGroup.CheckUnchanged(item) ?? PeerResultMapper.ToResult(localGroup.Lookup(item.Key)))];
+        }
+
+        ValueTask<LoadOutcome[]> load = localGroup.LoadAsync(
+            [.. items.Select(item => item.Key)], call.Deadline.Remaining, cancellationToken);
+        bool isAsynchronous = !load.IsCompleted;
+        try
+        {
+            return [.. (await load).Select(PeerResultMapper.ToResult)];
+        }
+        finally
+        {
+            if (isAsynchronous) await Task.Yield(); // Leave the loader's thread, because the caller's continuation may block.
+        }
+    }
+}

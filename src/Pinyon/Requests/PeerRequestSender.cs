@@ -1,0 +1,221 @@
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.NearCaching;
+using Pinyon.Timing;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Sends a batch of items to one remote member, and resends items to that member until each has a result or an error.
+/// </summary>
+/// <param name="group">The group's name.</param>
+/// <param name="counters">The group's counters, in which remote reads are recorded.</param>
+/// <param name="nearCache">The group's near cache, or null if near caching is disabled.</param>
+/// <param name="reassemblyBudget">
+/// The reassembly budget, which limits the memory for large values that are being buffered for callers.
+/// </param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
+internal sealed class PeerRequestSender(
+    string group,
+    GroupCounters counters,
+    NearCacheCoordinator? nearCache,
+    MessageBudget reassemblyBudget,
+    ViewPublisher views,
+    NodeContext node)
+{
+    // A write that a member rejects as past its deadline was not applied. It is resent to the same member with a new
+    // deadline based on the clock value in the rejection. This can repeat, because that clock may jump again while the
+    // members' clocks converge.
+    //
+    // Resending after "moved" or "deadline exceeded" is safe, because the reply proves that the first attempt is
+    // finished. After a broken connection or a timeout, the first attempt could still arrive and overwrite another
+    // caller's later write. FailoverPolicy decides about retries in those cases.
+
+    /// <summary>
+    /// Sends a batch to one member and records the outcomes in <paramref name="call"/>. Further requests are sent only
+    /// for values that did not fit in the reply, and for writes that were rejected as past their deadline.
+    /// </summary>
+    /// <param name="call">The request that the batch belongs to.</param>
+    /// <param name="batch">The target member and the indexes of the items to send.</param>
+    /// <param name="attempts">The number of requests that have already been sent to this member for the batch.</param>
+    /// <param name="cancellationToken">Cancels waiting for replies.</param>
+    public async ValueTask SendBatchAsync(
+        RoutedRequest call, Batch<RequestTarget> batch, int attempts, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<int> pending = batch.Indexes;
+        try
+        {
+            while (pending.Count > 0)
+            {
+                SentRequest sent = CreateRequest(call, pending, batch.Target, ++attempts);
+                PeerReply reply = await SendAsync(call, batch.Target, sent.Request, cancellationToken);
+                if (!call.StreamsLargeValue && reply.IsStreamed) reply = await ReadToEndAsync(call, reply, cancellationToken);
+                pending = ProcessReply(call, pending, batch.Target, sent, reply);
+            }
+        }
+        catch (PeerException exception)
+        {
+            RecordFailure(call, pending, batch.Target, exception);
+        }
+    }
+
+    /// <summary>
+    /// Buffers the large value that a reply streams, within the request's deadline and the reassembly budget.
+    /// </summary>
+    /// <exception cref="PeerException">
+    /// The value did not arrive in time, or the reassembly budget had no space for it.
+    /// </exception>
+    public async ValueTask<PeerReply> ReadToEndAsync(
+        RoutedRequest call, PeerReply reply, CancellationToken cancellationToken)
+    {
+        // Charge the buffer to the reassembly budget only while it is being filled. After that, the memory belongs to
+        // the caller.
+        long length = reply.Results[0].Length;
+        using BudgetReservation? share = await reassemblyBudget.ReserveAsync(length, call.Deadline.Remaining, cancellationToken);
+        if (share is null)
+        {
+            reply.Dispose();
+            throw new PeerException(PeerFailure.Busy, "The message budget has no space for the value.")
+            {
+                IsReplyFailure = true,
+            };
+        }
+
+        using var timeout = new CancellationTokenSource(call.Deadline.Remaining, node.TimeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            return await reply.ReadToEndAsync(linked.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PeerException(PeerFailure.TimedOut, "Timed out receiving the value.") { IsReplyFailure = true };
+        }
+    }
+
+    /// <summary>
+    /// Builds the request to one member for the given items, including the write deadline and any request for a read
+    /// lease.
+    /// </summary>
+    public SentRequest CreateRequest(RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, int attempts)
+    {
+        ulong now = node.Clock.Now;
+        ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
+        ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call)) : 0;
+        long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
+        var header = new PeerHeader(call.View.RingChecksum, now, target.IsFinal, notAfter, wait) { FallbackRank = target.Rank };
+        NearCacheRequest nearCacheRequest = default;
+        if (call.Operation.IsNearCacheable() && nearCache is not null && target is { Rank: 0, Link: { } link })
+        {
+            nearCacheRequest = nearCache.PrepareRequest(call.View, link, ref header);
+        }
+
+        var request = new PeerRequest(call.Operation, group, header, call.GetItems(indexes));
+        return new SentRequest(request, nearCacheRequest, attempts);
+    }
+
+    /// <summary>
+    /// Processes a member's reply: updates the near cache and the counters, and records the results in
+    /// <paramref name="call"/>.
+    /// </summary>
+    /// <returns>The indexes of the items that must be resent.</returns>
+    public IReadOnlyList<int> ProcessReply(
+        RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, in SentRequest sent, PeerReply reply)
+    {
+        if (target.Link is { } link) call.ReadLease = nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply);
+        if (call.Operation.IsRead()) CountReads(reply);
+        return call.RecordReply(indexes, reply, target, mayRetry: sent.Attempts < PeerRequest.MaxDeadlineRejections);
+    }
+
+    /// <summary>Records a transport error as the outcome of the given items.</summary>
+    /// <returns>An empty list, because no item is resent to the same member.</returns>
+    public IReadOnlyList<int> RecordFailure(
+        RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, PeerException exception)
+    {
+        if (call.Operation.IsRead()) counters.PeerErrors.Add(indexes.Count);
+        call.RecordFailure(indexes, target, exception);
+        return [];
+    }
+
+    // Records the send time and returns how long this write attempt stays valid. A small, unconditional write gets a
+    // short timeout, because failover must wait for the attempt to expire. Other writes get all the remaining time: a
+    // large value needs it for the transfer, and a conditional write is never retried.
+    private TimeSpan StartWriteAttempt(RoutedRequest call)
+    {
+        call.SentAt = node.Time.Now;
+        TimeSpan remaining = call.Deadline.Remaining;
+        return remaining > FailoverPolicy.WriteAttemptTimeout && call.IsSmallAndUnconditional ? FailoverPolicy.WriteAttemptTimeout : remaining;
+    }
+
+    private ValueTask<PeerReply> SendAsync(
+        RoutedRequest call, RequestTarget target, PeerRequest request, CancellationToken cancellationToken) =>
+        target.Link is { } link
+            ? link.AskAsync(request, call.Deadline.Remaining, cancellationToken)
+            : SendToUnknownMemberAsync(call, target, request, cancellationToken);
+
+    private async ValueTask<PeerReply> SendToUnknownMemberAsync(
+        RoutedRequest call, RequestTarget target, PeerRequest request, CancellationToken cancellationToken)
+    {
+        using IPeer peer = views.Connect(target.UnknownMember!);
+        node.Counters.PeerCalls.Add(1);
+        try
+        {
+            PeerReply reply = await peer.SendAsync(request, call.Deadline.Remaining, cancellationToken);
+            node.Clock.Observe(reply.Clock);
+            // Read a streamed value completely before the temporary connection is closed.
+            return reply.IsStreamed ? await reply.ReadToEndAsync(cancellationToken) : reply;
+        }
+        catch (PeerException exception)
+        {
+            node.Counters.PeerErrors.Add(1);
+            bool isBroken = exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, WasNeverSent: false };
+            if (isBroken && call.Operation.IsWrite() && call.IsSmallAndUnconditional)
+            {
+                await ThrowIfGoneAsync(peer, call.Deadline, cancellationToken);
+            }
+
+            throw;
+        }
+    }
+
+    // Pings a member outside this node's view, and throws if its process has exited. That exception tells the caller
+    // that a plain write is safe to retry. For known members, the link provides this information.
+    private async Task ThrowIfGoneAsync(IPeer peer, Deadline deadline, CancellationToken cancellationToken)
+    {
+        var header = new PeerHeader(RingChecksum: 0, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        try
+        {
+            var ping = new PeerRequest(PeerOperation.RenewReadLease, group, header, []);
+            await peer.SendAsync(ping, deadline.Remaining, cancellationToken);
+        }
+        catch (PeerException exception) when (!exception.IsConnectionRefused)
+        {
+            // The process may still be running and may have applied the write, so the original error stands.
+        }
+    }
+
+    private void CountReads(PeerReply reply)
+    {
+        for (int i = 0; i < reply.Results.Length; i++)
+        {
+            switch (reply.Results[i].Status)
+            {
+                case PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Unchanged:
+                    counters.PeerLoads.Add(1);
+                    break;
+                case PeerStatus.LoadFailed or PeerStatus.Busy or PeerStatus.TimedOut:
+                    counters.PeerErrors.Add(1);
+                    break;
+            }
+        }
+    }
+
+    /// <summary>A request that has been sent to a member, with the state needed to process the reply.</summary>
+    /// <param name="Request">The request that was sent.</param>
+    /// <param name="NearCacheRequest">The near-cache state that was captured before sending.</param>
+    /// <param name="Attempts">The number of attempts to this member, including this request.</param>
+    public readonly record struct SentRequest(PeerRequest Request, NearCacheRequest NearCacheRequest, int Attempts);
+}

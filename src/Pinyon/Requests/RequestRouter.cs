@@ -1,0 +1,253 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.NearCaching;
+using Pinyon.Operations;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The caller's side of a group. Routes each item of a request to the member that owns its key, in at most one hop, and
+/// handles redirects and failover.
+/// </summary>
+internal sealed class RequestRouter(
+    LocalGroup localGroup, MessageBudget reassemblyBudget, ViewPublisher views, TimeSpan timeout, NodeContext node)
+{
+    // Redirects. Members can disagree about who owns a key: briefly during a membership change, or permanently if their
+    // member lists differ. A member never forwards a request. It redirects the caller, and the caller's second request
+    // is marked final, so two nodes that each consider the other to be the owner cannot loop:
+    //
+    //   A                                    B
+    //   B is the owner: send ─────────────►  not the owner: change nothing
+    //   retry at A, marked final  ◄────────  "moved to A" (by B's ring)
+    //   final: serve it, whatever A's view says
+    //
+    // A final request is redirected again in only two cases: while the slot is migrating (SlotMigrator) and the receiver
+    // no longer has it or does not have it yet, and for one second while the receiver may be waiting for membership to
+    // converge (ConvergenceDelay). The caller then keeps following redirects until its deadline.
+    //
+    // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
+    // node:
+    //
+    //   A                       B, the owner          C, the fallback node
+    //   request ─────────────►  (killed or frozen)
+    //   the link marks B as down, so no other request waits for B
+    //   request ────────────────────────────────────► reads and loads at once; writes if C cannot reach B either
+    //                           (recovers) ◄───────── hinted handoff of the writes that C accepted
+
+    /// <summary>The initial backoff delay when members keep redirecting a request to each other.</summary>
+    private static readonly TimeSpan MinRedirectDelay = TimeSpan.FromMilliseconds(1);
+
+    private static readonly TimeSpan MaxRedirectDelay = TimeSpan.FromMilliseconds(50);
+
+    private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
+    private readonly PeerRequestSender _sender = new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
+    private readonly LocalRequestHandler _localHandler = new(localGroup, views, node);
+    private readonly FailoverPolicy _failover = new(views, node);
+
+    public LocalGroup LocalGroup { get; } = localGroup;
+
+    public L2Cache AsL2Cache() => new(this, views, node);
+
+    /// <summary>Returns the deadline for a request that starts now.</summary>
+    public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
+
+    /// <summary>
+    /// Reads one key. Completes synchronously if the entry is in this node's store or near cache; otherwise sends a
+    /// request to the key's owner.
+    /// </summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether to call the loader on a miss.</param>
+    /// <param name="streamLargeValue">Whether to return a large value as a stream instead of copying it.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    public ValueTask<CacheEntry?> ReadAsync(
+        CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken)
+    {
+        ItemMapper.ThrowIfEmpty(key);
+        return node.Meter.StartRequest(load ? "get" : "get_if_present", LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(ReadCoreAsync(key, load, streamLargeValue, cancellationToken), ResultTags.ForEntry)
+            : ReadCoreAsync(key, load, streamLargeValue, cancellationToken);
+    }
+
+    private ValueTask<CacheEntry?> ReadCoreAsync(
+        CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken)
+    {
+        LocalGroup.Counters.Gets.Add(1);
+        ClusterView view = views.Current;
+        bool isOwnerReachable = view.ChooseTarget(key.Slot, out MemberLink? link) == 0;
+        if (view.IsServing(key.Slot))
+        {
+            EntryLookupResult lookup = LocalGroup.Lookup(key, streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue);
+            if (lookup.State is EntryState.Found) return new(ItemMapper.ToEntry(lookup));
+            bool isDefiniteMiss = lookup.IsMissing ? !load || !LocalGroup.HasLoader : lookup.State is EntryState.NegativeHit;
+            if (isDefiniteMiss) return new((CacheEntry?)null);
+        }
+        else if (isOwnerReachable && link is not null && _nearCache is not null
+            && _nearCache.TryRead(view, link, key, out PeerResult cached))
+        {
+            return new(ItemMapper.ToEntry(cached));
+        }
+
+        PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
+        var call = new RoutedRequest(view, operation, [new PeerItem(key)], CreateDeadline()) { StreamsLargeValue = streamLargeValue };
+        return RouteSingleAsync(call, static result => ItemMapper.ToEntry(result), cancellationToken);
+    }
+
+    /// <summary>
+    /// Reads a batch of keys with one request per owner. Each owner loads the keys that it is missing.
+    /// </summary>
+    public ValueTask<ItemOutcome[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
+    {
+        LocalGroup.Counters.Gets.Add(items.Length);
+        var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline());
+        return node.Meter.StartRequest("get_many", LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
+            : RouteBatchAsync(call, cancellationToken);
+    }
+
+    /// <summary>Executes one operation on one key at the key's owner, and returns the result.</summary>
+    /// <exception cref="CacheException">The operation failed.</exception>
+    public ValueTask<PeerResult> ExecuteAsync(
+        PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
+        ExecuteAsync(new RoutedRequest(views.Current, operation, [item], CreateDeadline()), cancellationToken);
+
+    /// <inheritdoc cref="ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
+    public ValueTask<PeerResult> ExecuteAsync(RoutedRequest call, CancellationToken cancellationToken) =>
+        node.Meter.StartRequest(call.Operation, LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(RouteSingleAsync(call, static result => result, cancellationToken), ResultTags.ForSingle)
+            : RouteSingleAsync(call, static result => result, cancellationToken);
+
+    /// <summary>
+    /// Executes one operation on a batch of keys with one request per owner, and returns a result or an error per item.
+    /// </summary>
+    public ValueTask<ItemOutcome[]> ExecuteAsync(
+        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
+    {
+        var call = new RoutedRequest(views.Current, operation, items, CreateDeadline());
+        return node.Meter.StartRequest(operation, LocalGroup.Name, "_many") is { } watch
+            ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
+            : RouteBatchAsync(call, cancellationToken);
+    }
+
+    // Routes a batch: sends each item to its owner, then resolves redirects and failures.
+    private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        // 1. Serve what the near cache has, and send all other items to their owners in parallel.
+        await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
+
+        // 2. Follow redirects and fail over for the items that the first round did not resolve.
+        await ResolveRemainingAsync(call, cancellationToken);
+        LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(answer => answer.IsFallbackRead(call.Operation)));
+        return call.Outcomes;
+    }
+
+    // Routes a single item, with the same steps as a batch. The first request is sent inline, because another async
+    // state machine would add about 10% to the cost of the request.
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<T> RouteSingleAsync<T>(
+        RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
+    {
+        RequestTarget target = call.GetTarget(0);
+        if (target.Link is { } link)
+        {
+            IReadOnlyList<int> pending = RoutedRequest.SingleIndex;
+            try
+            {
+                PeerRequestSender.SentRequest sent = _sender.CreateRequest(call, pending, target, attempts: 1);
+                PeerReply reply = await link.AskAsync(sent.Request, call.Deadline.Remaining, cancellationToken);
+                bool isReadyForCaller = call.StreamsLargeValue || !reply.IsStreamed;
+                if (!isReadyForCaller) reply = await _sender.ReadToEndAsync(call, reply, cancellationToken);
+                pending = _sender.ProcessReply(call, pending, target, sent, reply);
+            }
+            catch (PeerException exception)
+            {
+                pending = _sender.RecordFailure(call, pending, target, exception);
+            }
+
+            if (pending.Count > 0) await _sender.SendBatchAsync(call, RoutedRequest.CreateSingleBatch(target), attempts: 1, cancellationToken);
+        }
+        else
+        {
+            await _localHandler.HandleAsync(call, RoutedRequest.CreateSingleBatch(target), cancellationToken);
+        }
+
+        if (!call.IsFound(0)) await ResolveRemainingAsync(call, cancellationToken);
+        ItemOutcome answer = call.Outcomes[0];
+        if (answer.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
+        return answer.Error is { } error ? throw error : convertResult(answer.Result);
+    }
+
+    private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        // 2a. Resend redirected items to the members that the redirects name.
+        await FollowRedirectsAsync(call, cancellationToken);
+
+        // 2b. Resend items whose member was unreachable to the member that serves the slot now. That member may
+        // redirect them again.
+        for (int i = 0; i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static answer => answer.NeedsFailover); i++)
+        {
+            List<Batch<RequestTarget>> next = await _failover.PlanRetriesAsync(call, cancellationToken);
+            if (next.Count == 0) break;
+            await SendBatchesAsync(call, next, cancellationToken);
+            await FollowRedirectsAsync(call, cancellationToken);
+        }
+
+        // 2c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
+        // error, because that attempt may have been applied.
+        for (int i = 0; i < call.Outcomes.Length; i++)
+        {
+            ItemOutcome answer = FailureMapper.ResolveStatus(call.Outcomes[i]);
+            CacheException? error = answer.Error is null ? null : call.FirstErrors?[i] ?? answer.Error;
+            call.Outcomes[i] = answer with { Error = error };
+        }
+    }
+
+    // Follows redirects until none is left or the deadline passes. During a slot migration the redirect target can
+    // redirect again, so back off exponentially from the third redirect on.
+    private async ValueTask FollowRedirectsAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        TimeSpan delay = MinRedirectDelay;
+        for (int hop = 1; call.CreateRedirectBatches(views.Current) is { Count: > 0 } moved; hop++)
+        {
+            if (call.Deadline.Remaining == TimeSpan.Zero) break;
+            if (hop > 2)
+            {
+                await Task.Delay(delay, node.TimeProvider, cancellationToken);
+                delay = 2 * delay < MaxRedirectDelay ? 2 * delay : MaxRedirectDelay;
+            }
+
+            await SendBatchesAsync(call, moved, cancellationToken);
+        }
+    }
+
+    /// <summary>Serves the items that are in the near cache, and groups the other items by target member.</summary>
+    private List<Batch<RequestTarget>> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
+    {
+        CacheKey key = call.Items[index].Key;
+        RequestTarget target = call.GetTarget(index);
+        if (call.Operation.IsNearCacheable() && target is { Rank: 0, Link: { } link } && _nearCache is not null
+            && _nearCache.TryRead(call.View, link, key, out PeerResult cached))
+        {
+            call.Outcomes[index] = new ItemOutcome(cached);
+            return null;
+        }
+
+        return target;
+    });
+
+    private ValueTask SendBatchesAsync(
+        RoutedRequest call, List<Batch<RequestTarget>> batches, CancellationToken cancellationToken)
+    {
+        if (batches.Count == 0) return default;
+        return batches.Count == 1
+            ? SendBatchAsync(call, batches[0], cancellationToken)
+            : new(Task.WhenAll(batches.Select(batch => SendBatchAsync(call, batch, cancellationToken).AsTask())));
+    }
+
+    private ValueTask SendBatchAsync(
+        RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken) => batch.Target.IsLocal
+        ? _localHandler.HandleAsync(call, batch, cancellationToken)
+        : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+}

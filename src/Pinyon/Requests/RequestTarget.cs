@@ -1,0 +1,41 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The destination of a request item: a known member, a member outside this node's view, or this node itself.
+/// </summary>
+/// <param name="Link">The link to a known member, or null if the target is an unknown member or this node.</param>
+/// <param name="UnknownMember">A member that a redirect named but that is not in this node's view; otherwise null.</param>
+/// <param name="IsFinal">
+/// Whether the request follows a redirect, so that the target must serve it even if its own view names another owner.
+/// </param>
+/// <param name="Rank">
+/// The target's position in the slot's preference list: 0 for the owner, higher for a fallback node.
+/// </param>
+internal readonly record struct RequestTarget(
+    MemberLink? Link, Member? UnknownMember = null, bool IsFinal = false, int Rank = 0)
+{
+    /// <inheritdoc cref="ItemOutcome.Rank"/>
+    public int OutcomeRank => IsFinal || UnknownMember is not null ? -1 : Rank;
+
+    /// <summary>
+    /// Returns this target with the request marked final, unless the target is a fallback node or is down.
+    /// </summary>
+    public RequestTarget AsFinal() => this with { IsFinal = Rank == 0 && Link is not { State: LinkState.Down } };
+
+    /// <summary>
+    /// Returns this target with the fallback rank that a redirect assigned to it, or unchanged if the redirect names an
+    /// owner.
+    /// </summary>
+    /// <param name="flags">
+    /// The flags of the redirect, which encode the fallback rank and whether the next request is final.
+    /// </param>
+    public RequestTarget WithFallbackRank(uint flags) =>
+        (flags & ~PeerResult.FinalFallbackFlag) is > 0 and <= ClusterView.MaxFallbackNodes and var rank
+            ? this with { IsFinal = flags != rank, Rank = (int)rank }
+            : this;
+
+    public bool IsLocal => Link is null && UnknownMember is null;
+}

@@ -1,0 +1,220 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The state of one caller's request while it is being routed: its items, and the outcome of each item so far.
+/// </summary>
+/// <param name="View">The cluster view at the start of the request.</param>
+/// <param name="Operation">The operation to execute on each item.</param>
+/// <param name="Items">The keys, with their values if the operation writes.</param>
+/// <param name="Deadline">The time by which the whole request must complete.</param>
+internal sealed record RoutedRequest(
+    ClusterView View, PeerOperation Operation, PeerItem[] Items, Deadline Deadline)
+{
+    // A peer can learn about a new member before this node does, so a redirect is followed even if its target is
+    // unknown here or has a different address. This gives a lying peer no additional access to data: that peer has
+    // already received the request and could have sent any reply itself. It does make this node connect to an address
+    // that the peer chooses. A request therefore contacts a limited number of unknown members and retains nothing from
+    // them: the request is final, so it neither requests a read lease nor fills the near cache.
+
+    /// <summary>
+    /// The maximum number of members outside this node's view to which one request follows redirects.
+    /// </summary>
+    public const int MaxUnknownMembers = 64;
+
+    private readonly ClusterView _initialView = View;
+    private HashSet<Member>? _unknownMembers;
+    private HashSet<Member>? _unreachableMembers;
+
+    /// <summary>The shared list of item indexes for a request that has a single item.</summary>
+    public static List<int> SingleIndex { get; } = [0];
+
+    /// <summary>
+    /// The cluster view used to select targets. It is replaced with the current view before each retry.
+    /// </summary>
+    public ClusterView View { get; set; } = View;
+
+    /// <summary>The current outcome of each item, in the order of the items.</summary>
+    public ItemOutcome[] Outcomes { get; } = new ItemOutcome[Items.Length];
+
+    /// <summary>
+    /// The error of the first attempt for each item that was retried, or null if no item was. If the retry fails too,
+    /// the caller gets this error, because the first attempt of a write may have been applied.
+    /// </summary>
+    public CacheException?[]? FirstErrors { get; private set; }
+
+    /// <summary>
+    /// The time when a write of this request was last sent to a member, in milliseconds on this node's monotonic clock.
+    /// </summary>
+    public long SentAt { get; set; }
+
+    /// <summary>
+    /// The read lease under which an L1 cache may retain the result of a single-item read, or null if the result must
+    /// not be cached.
+    /// </summary>
+    public HeldLease? ReadLease { get; set; }
+
+    /// <summary>
+    /// Whether a large value is returned to the caller as a stream instead of being buffered. Only single-item requests
+    /// use this.
+    /// </summary>
+    public bool StreamsLargeValue { get; init; }
+
+    /// <summary>
+    /// Whether the request has only unconditional items with at most 64 KB of values in total, so that a write can be
+    /// retried safely.
+    /// </summary>
+    public bool IsSmallAndUnconditional
+    {
+        get
+        {
+            long bytes = 0;
+            for (int i = 0; i < Items.Length && bytes <= PeerResult.MaxInlineValueLength; i++)
+            {
+                if (Operation.DependsOnEntry(Items[i])) return false;
+                bytes += Items[i].Length;
+            }
+
+            return bytes <= PeerResult.MaxInlineValueLength;
+        }
+    }
+
+    public bool IsFound(int index) =>
+        Outcomes[index] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };
+
+    public PeerItem[] GetItems(IReadOnlyList<int> indexes) =>
+        indexes.Count == Items.Length ? Items : [.. indexes.Select(index => Items[index])];
+
+    /// <summary>
+    /// Returns the member to send an item to: the owner of the item's slot, or a fallback node while the owner is down.
+    /// </summary>
+    public RequestTarget GetTarget(int index)
+    {
+        int rank = View.ChooseTarget(Items[index].Key.Slot, out MemberLink? link);
+        return new RequestTarget(link, Rank: rank);
+    }
+
+    /// <summary>Creates the batch for a single-item request.</summary>
+    public static Batch<RequestTarget> CreateSingleBatch(in RequestTarget target) => new(target, SingleIndex);
+
+    /// <summary>Groups the request's items into batches by target member.</summary>
+    /// <param name="getTarget">Returns the target for the item at an index, or null to skip that item.</param>
+    public List<Batch<RequestTarget>> CreateBatches(Func<int, RequestTarget?> getTarget)
+    {
+        if (Items.Length == 1) return getTarget(0) is { } target ? [CreateSingleBatch(target)] : [];
+
+        var batches = new BatchBuilder<RequestTarget>(Items);
+        for (int index = 0; index < Items.Length; index++)
+        {
+            if (getTarget(index) is { } target) batches.Add(target, index);
+        }
+
+        return batches.Build();
+    }
+
+    /// <summary>Records the results of a reply as the outcomes of the items that were sent.</summary>
+    /// <param name="indexes">The indexes of the items that were sent, in the order of the reply's results.</param>
+    /// <param name="reply">The member's reply.</param>
+    /// <param name="target">The member that sent the reply.</param>
+    /// <param name="mayRetry">Whether a write that was rejected as past its deadline may be retried.</param>
+    /// <returns>
+    /// The indexes of the items to resend, because they did not fit in the reply or are writes that may be retried.
+    /// </returns>
+    public IReadOnlyList<int> RecordReply(IReadOnlyList<int> indexes, PeerReply reply, RequestTarget target, bool mayRetry)
+    {
+        List<int>? pending = null;
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            ItemOutcome outcome = FailureMapper.ToOutcome(reply.Results[i], Operation, Items[indexes[i]]);
+            PeerStatus status = outcome.Result.Status;
+            Outcomes[indexes[i]] = outcome with { Rank = target.OutcomeRank };
+            bool didNotFit = status is PeerStatus.NotSent && i > 0;
+            bool isRetriableWrite = status is PeerStatus.DeadlineExceeded && mayRetry && Deadline.Remaining > TimeSpan.Zero;
+            if (didNotFit || isRetriableWrite)
+            {
+                (pending ??= []).Add(indexes[i]);
+            }
+        }
+
+        return pending ?? (IReadOnlyList<int>)[];
+    }
+
+    /// <summary>
+    /// Saves an item's current error before the item is retried, unless an earlier error is already saved.
+    /// </summary>
+    public void SaveFirstError(int index)
+    {
+        FirstErrors ??= new CacheException?[Outcomes.Length];
+        FirstErrors[index] ??= Outcomes[index].Error;
+    }
+
+    public void RecordFailure(IReadOnlyList<int> indexes, RequestTarget target, PeerException exception)
+    {
+        if (target.UnknownMember is { } unknownMember) (_unreachableMembers ??= []).Add(unknownMember);
+        foreach (int index in indexes)
+        {
+            CacheException error = FailureMapper.ToException(exception, Operation, Items[index]);
+            Outcomes[index] = new ItemOutcome(default, error) { Rank = target.OutcomeRank, FailedLink = target.Link };
+        }
+    }
+
+    /// <summary>
+    /// Groups the redirected items into batches for the members that the redirects name. If a redirect target is
+    /// unreachable, the redirecting member has not noticed that yet, so this node's own view selects the target again.
+    /// </summary>
+    /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
+    public List<Batch<RequestTarget>> CreateRedirectBatches(ClusterView currentView)
+    {
+        bool isRead = Operation.IsRead() || Operation.IsLoadLeaseOperation();
+        if (!Array.Exists(Outcomes, outcome => outcome.Result.Status is PeerStatus.Moved || outcome.IsRedirectTargetUnreachable(isRead)))
+        {
+            return [];
+        }
+
+        View = currentView;
+        // Once an unknown member has replied, do not follow redirects to further unknown members.
+        bool hasReachedUnknownMember = _unknownMembers?.Count > (_unreachableMembers?.Count ?? 0);
+        return CreateBatches(index =>
+        {
+            ItemOutcome outcome = Outcomes[index];
+            if (outcome.IsRedirectTargetUnreachable(isRead)) SaveFirstError(index);
+            else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
+            return outcome.Result.Owner is { } owner && _unreachableMembers?.Contains(owner) != true
+                ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result.Flags)
+                : GetTarget(index).AsFinal();
+        });
+    }
+
+    /// <summary>
+    /// Returns the highest clock value at which a member rejected one of these writes as past its deadline, or 0. That
+    /// clock can be so far ahead that this node's clock has not adopted it.
+    /// </summary>
+    public ulong GetHighestRejectionClock(IReadOnlyList<int> indexes)
+    {
+        ulong highest = 0;
+        foreach (int index in indexes)
+        {
+            PeerResult result = Outcomes[index].Result;
+            highest = result.Status is PeerStatus.DeadlineExceeded ? Math.Max(highest, result.Version) : highest;
+        }
+
+        return highest;
+    }
+
+    private RequestTarget? GetTarget(Member owner, bool hasReachedUnknownMember)
+    {
+        if (owner.Name == View.Self.Name) return new RequestTarget(null, IsFinal: true);
+        if ((View.FindLink(owner) ?? _initialView.FindLink(owner)) is { } link) return new RequestTarget(link, IsFinal: true);
+        _unknownMembers ??= [];
+        if (!_unknownMembers.Contains(owner))
+        {
+            if (hasReachedUnknownMember || _unknownMembers.Count >= MaxUnknownMembers) return null;
+            _unknownMembers.Add(owner);
+        }
+
+        return new RequestTarget(null, owner, IsFinal: true);
+    }
+}

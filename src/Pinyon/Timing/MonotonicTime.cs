@@ -1,0 +1,27 @@
+namespace Pinyon.Timing;
+
+/// <summary>
+/// A monotonic clock that counts milliseconds since this node started. Expiration times and leases are measured on this
+/// clock.
+/// </summary>
+internal sealed class MonotonicTime(TimeProvider time)
+{
+    private readonly long _start = time.GetTimestamp();
+
+    /// <summary>
+    /// The current time in milliseconds. The value starts at 1, so that 0 can mean "never", and is unaffected by
+    /// changes to the wall clock.
+    /// </summary>
+    public long Now => (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMillisecond) + 1;
+
+    /// <summary>
+    /// Waits until <see cref="Now"/> has reached <paramref name="dueTime"/>, even if a timer fires early.
+    /// </summary>
+    public async Task DelayUntilAsync(long dueTime, CancellationToken cancellationToken)
+    {
+        for (long now = Now; now < dueTime; now = Now)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(dueTime - now), time, cancellationToken);
+        }
+    }
+}

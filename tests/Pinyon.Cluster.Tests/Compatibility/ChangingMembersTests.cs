@@ -1,0 +1,79 @@
+namespace Pinyon.Cluster.Tests.Compatibility;
+
+/// <summary>Every dialect reads what another one wrote through another node, while members come, go and fail.</summary>
+public sealed class ChangingMembersTests : IDisposable
+{
+    private const int KeysPerStep = 30;
+
+    private readonly HttpClient _client = new();
+    private int _written;
+
+    public void Dispose() => _client.Dispose();
+
+    [Fact]
+    public async Task EveryDialect_WhileMembersJoinLeaveAndDie_ReadsEveryWrite()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(4);
+        IReadOnlyList<ServerNode> nodes = cluster.Nodes;
+        string[] flags = ["--join", nodes[0].Peer, "--groups", "default;replicas=1", "--memory", "64MB"];
+        await Task.WhenAll(nodes.Take(3).Select(node => node.StartAsync(flags)));
+        await SettleAsync(3);
+
+        await WorkDuringAsync(nodes[3].StartAsync(flags));
+        await WorkDuringAsync(SettleAsync(4));
+        Signals.SendKill(nodes[3].Process.Id);
+        await nodes[3].Process.ExitAsync(TestContext.Current.CancellationToken);
+        await WorkDuringAsync(SettleAsync(3));
+        Signals.SendTerminate(nodes[2].Process.Id);
+        await WorkDuringAsync(nodes[2].Process.ExitAsync(TestContext.Current.CancellationToken));
+
+        for (int i = 0; i < _written; i += 1 + (_written / 200)) await ReadAsync(nodes[0], i);
+
+        async Task SettleAsync(int members)
+        {
+            foreach (ServerNode node in nodes.Take(members)) await cluster.SeesAsync(node, members);
+            await cluster.SettledAsync(nodes.Take(members));
+        }
+
+        async Task WorkDuringAsync(Task change)
+        {
+            for (int least = _written + KeysPerStep; _written < least || !change.IsCompleted; _written++)
+            {
+                await WriteAsync(nodes[_written % 2], _written);
+                await ReadAsync(nodes[1 - (_written % 2)], _written);
+            }
+
+            await change;
+        }
+    }
+
+    private static string ValueOf(int i) => $$"""{"key":"k{{i}}"}""";
+
+    private async Task WriteAsync(ServerNode node, int i)
+    {
+        (string path, string body) = (i % 3) switch
+        {
+            0 => ("/sdcs/", $$"""{"k{{i}}": {{ValueOf(i)}}}"""),
+            1 => ("/documents", ValueOf(i)),
+            _ => ("/api/set", $"key=k{i}&value={ValueOf(i)}&expire=60"),
+        };
+        HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"POST {path}", body);
+        answer.Status.ShouldBe(200, $"{answer}\n{node.Process.Output}");
+
+        // A second key is removed again, and must stay so.
+        await DialectCluster.AskAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
+        (await DialectCluster.AskAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
+    }
+
+    private async Task ReadAsync(ServerNode node, int i)
+    {
+        string[] paths =
+            ["/", "/api?key=", "/_geecache/default/", "/cache/default/", "/documents?key=", "/api/get?key="];
+        foreach (string path in paths)
+        {
+            HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"GET {path}k{i}");
+            answer.Text.Replace("\\", "").ShouldContain(ValueOf(i), Case.Sensitive, $"{path}\n{node.Process.Output}");
+            (await DialectCluster.AskAsync(_client, node, $"GET {path}gone{i}")).Status.ShouldBe(404, path);
+        }
+    }
+}

@@ -1,0 +1,38 @@
+using System.Net;
+
+namespace Pinyon.Cluster.Tests.Compatibility;
+
+[Collection(typeof(OneCluster))]
+[Trait("Program", "native")]
+public sealed class GeecacheTests(DialectCluster nodes)
+{
+    [Fact]
+    public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("GeeCache");
+
+    [Theory]
+    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
+    public async Task Key_EscapedAsInAQuery_IsFoundThroughEveryNodeAndPath(string key)
+    {
+        await nodes.SetAsync($"gee{key}", key);
+        string[] paths =
+            ["/api?x=1&key=", "/gee/api?key=", "/_geecache/default/", "/gee/_geecache/default/", "/my/gee/default/"];
+
+        foreach (string path in paths)
+        {
+            (await nodes.AskAllAsync($"GET {path}gee{WebUtility.UrlEncode(key)}")).ShouldBe(HttpAnswer.Bytes(key));
+        }
+    }
+
+    [Theory]
+    [InlineData("GET /api", 400, "key is required")]
+    [InlineData("GET /api?key=&key=Tom", 400, "key is required")]
+    [InlineData("GET /api?key=%ff", 400, "The key is not UTF-8.")]
+    [InlineData("GET /api?key=%f", 400, "The field key has a % without two hexadecimal digits; % itself is %25.")]
+    [InlineData("GET /api?key=no+such", 404, "no such not exist")]
+    [InlineData("GET /api?key=a%0a%1b", 404, @"a\x0a\x1b not exist")]
+    [InlineData("GET /_geecache/scores", 400, "bad request: the path must end with {group}/{key}")]
+    [InlineData("GET /_geecache/no+such/Tom", 404, "no such group: no such")]
+    [InlineData("POST /api?key=Tom", 405, "POST is not allowed on this path; it takes GET, HEAD.")]
+    public async Task Request_ThatHasNoValue_IsAnsweredWithWhy(string request, int status, string reason) =>
+        (await nodes.AskAllAsync(request)).ShouldBe(new HttpAnswer(status, $"{reason}\n"));
+}

@@ -1,0 +1,119 @@
+using System.Net;
+using System.Text.Json;
+using Pinyon.TestKit;
+using Pinyon.TestKit.Hosts;
+
+namespace Pinyon.Cluster.Tests.Compatibility;
+
+[Collection(typeof(OneCluster))]
+[Trait("Program", "native")]
+public sealed class SpringcacheTests(DialectCluster nodes)
+{
+    [Fact]
+    public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("springcache");
+
+    [Theory]
+    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
+    public async Task Set_ByFormOrQuery_IsReadThroughEveryNode(string text)
+    {
+        string escaped = WebUtility.UrlEncode(text), key = $"key=spring{escaped}";
+
+        (await nodes.AskAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text.ShouldBe("done\n");
+        (await nodes.AskAllAsync($"GET /api/get?{key}")).ShouldBe(HttpAnswer.Bytes($"value={text}\n"));
+        (await nodes.AskAsync($"GET /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
+        (await nodes.AskAllAsync($"GET /spring/api/get?{key}")).ShouldBe(HttpAnswer.Bytes("value=\n"));
+    }
+
+    [Fact]
+    public async Task Set_OfALongValue_IsReadWhole()
+    {
+        await nodes.AskAsync("POST /api/set", $"value={new string('+', 300_000)}&key=spring-long&expire=1");
+
+        (await nodes.AskAllAsync("GET /api/get?key=spring-long")).Text.ShouldBe($"value={new string(' ', 300_000)}\n");
+    }
+
+    [Theory]
+    [InlineData("true")]
+    [InlineData("false")]
+    public async Task Set_WithExpireAndHot_ReachesTheOwnerWithBoth(string hot)
+    {
+        await nodes.AskAsync("POST /api/set", $"key=spring-{hot}&value=1&expire=5&hot={hot}");
+
+        var entry = JsonElement.Parse((await nodes.AskAsync($"GET /explainz/default/spring-{hot}")).Text);
+        entry.GetProperty("timeToLiveMilliseconds").GetInt64().ShouldBeInRange(240_001, 300_000);
+        entry.GetProperty("hot").GetRawText().ShouldBe(hot);
+    }
+
+    [Fact]
+    public async Task Set_ThatHasExpiredAlready_LeavesNoOlderValue()
+    {
+        await nodes.SetAsync("spring-over", "old");
+
+        (await nodes.AskAsync("POST /api/set", "key=spring-over&value=new&expire=0")).Text.ShouldBe("done\n");
+
+        (await nodes.AskAllAsync("GET /api/get?key=spring-over")).Status.ShouldBe(404);
+    }
+
+    [Theory]
+    [InlineData("", "请正确设置超时时间\"expire\"，单位：分钟")]
+    [InlineData("expire=1.5", "请正确设置超时时间\"expire\"，单位：分钟")]
+    [InlineData("expire=1%00", "请正确设置超时时间\"expire\"，单位：分钟")]
+    [InlineData("expire=-1", "过期时间设置有误，单位是分钟，最长过期时间不超过4320分钟（3天）")]
+    [InlineData("expire=4321", "过期时间设置有误，单位是分钟，最长过期时间不超过4320分钟（3天）")]
+    [InlineData("expire=1&hot=yes", "Invaild Param \"hot\" ")]
+    [InlineData("expire=1&key", "key is required")]
+    [InlineData("expire=1&value=100%", "The field value has a % without two hexadecimal digits; % itself is %25.")]
+    public async Task Set_WithAWrongField_IsRefusedAndNotKept(string form, string reason)
+    {
+        (await nodes.AskAsync("POST /api/set?key=spring-bad", form)).ShouldBe(new HttpAnswer(400, $"{reason}\n"));
+        (await nodes.AskAsync("GET /api/get?key=spring-bad")).Status.ShouldBe(404);
+    }
+
+    [Fact]
+    public async Task Form_OfTooManyFields_IsRefused()
+    {
+        (await nodes.AskAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status.ShouldBe(200);
+        (await nodes.AskAsync("POST /api/set", $"key=spring-many{new string('&', 1000)}expire=1")).Status.ShouldBe(413);
+    }
+
+    [Theory]
+    [InlineData("peer=node2", 200, "set peer node2 successful")]
+    [InlineData("peer=", 400, "peer is not allow empty!")]
+    [InlineData("peer=node", 404, "No member of this cluster has that name.")]
+    public async Task SetPeer_ByItsName_IsAnswered(string form, int status, string text) =>
+        (await nodes.AskAllAsync("POST /setpeer", form)).ShouldBe(new HttpAnswer(status, $"{text}\n"));
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task OriginalFlags_OnHostsOfTheirOwn_FormAClusterAndWarn()
+    {
+        Tier.RequireProgram("etcd");
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        using var network = HostNetwork.Create(2);
+        (Host one, Host two) = (network.Hosts[0], network.Hosts[1]);
+        string etcd = $"{one.Address}:2379";
+        await using RunningProcess directory = Run(
+            one, "unshare", "--mount", "sh", "-c", "mount -t tmpfs none /mnt && exec etcd --data-dir /mnt/etcd "
+                + $"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd}");
+        await using RunningProcess first = Node(one);
+        await first.LineAsync("Not registered yet: svc2.", cancellation);
+        await using RunningProcess second = Node(two);
+        await first.LineAsync("other servers are registered", cancellation);
+        await second.LineAsync("other servers are registered", cancellation);
+
+        await using RunningProcess client = Run(
+            one, "curl", "-s", "--noproxy", "*", $"http://{two.Address}:9999/api/set?key=k[1-9]&value=7&expire=1",
+            "http://localhost:9999/api/get?key=k[1-9]");
+        await client.ExitAsync(cancellation);
+
+        client.Output.Split('\n').Count(line => line == "value=7").ShouldBe(9, client.Output);
+        first.Output.ShouldMatch("warn: .*0.0.0.0:8888");
+
+        RunningProcess Node(Host host) => Run(host, [
+            "env", $"IP_ADDRESS={host.Address}", .. ServerNode.Command,
+            "--name", $"svc{host.Number}", "--peer", "svc1,svc2", "--etcd", etcd, "--port", "8888",
+        ]);
+        static RunningProcess Run(Host host, params string[] words) =>
+            RunningProcess.Start(host.Prefix[0], [.. host.Prefix.Skip(1), .. words]);
+    }
+}

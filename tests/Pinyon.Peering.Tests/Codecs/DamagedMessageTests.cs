@@ -1,0 +1,98 @@
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+using Pinyon.TestKit;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+/// <summary>What cannot be read costs little and throws nothing.</summary>
+public sealed class DamagedMessageTests
+{
+    private const int Seed = 20261218;
+
+    /// <summary>The worst honest message is one of empty results: 3 bytes each, and some 90 in memory.</summary>
+    private const int MostPerByte = 40;
+
+    [Fact]
+    public void Read_CutAtAnyByte_IsAFault()
+    {
+        var random = new Random(Seed);
+        foreach (PeerOperation operation in Messages.Operations)
+        {
+            ReadOnlyMemory<byte> request = Messages.BytesOf(Messages.AnyRequest(random, operation));
+            ReadOnlyMemory<byte> reply = Messages.BytesOf(Messages.AnyReply(random));
+
+            for (int i = 0; i < request.Length; i++)
+            {
+                RequestCodec.Read(request[..i], out PeerRequest? read).ShouldNotBe(ProtocolError.None, $"{operation}, {i}");
+                read.ShouldBeNull();
+            }
+
+            for (int i = 0; i < reply.Length; i++)
+            {
+                ReplyCodec.Read(reply[..i], out PeerReply? read).ShouldNotBe(ProtocolError.None, $"seed {Seed}, {i}");
+                read.ShouldBeNull();
+            }
+        }
+    }
+
+    [Fact]
+    public void Read_WithAByteLeftOver_IsMalformed()
+    {
+        var random = new Random(Seed);
+        byte[] request = Messages.BytesOf(Messages.AnyRequest(random, PeerOperation.Set));
+        byte[] reply = Messages.BytesOf(Messages.AnyReply(random));
+
+        RequestCodec.Read((byte[])[.. request, 0], out _).ShouldBe(ProtocolError.Malformed);
+        ReplyCodec.Read((byte[])[.. reply, 0], out _).ShouldBe(ProtocolError.Malformed);
+    }
+
+    [Fact]
+    public void Read_Damaged_NeverThrowsNorTakesMuchMemory()
+    {
+        var random = new Random(Seed);
+        for (int i = 0; i < Tier.Size(usual: 8_000, full: 40_000); i++)
+        {
+            bool isRequest = i % 2 == 0;
+            byte[] good = isRequest
+                ? Messages.BytesOf(Messages.AnyRequest(random, Messages.Operations[i / 2 % Messages.Operations.Length]))
+                : Messages.BytesOf(Messages.AnyReply(random));
+            byte[] bytes = Damage.Of(good, random);
+            if (i % 10 == 0) random.NextBytes(bytes);
+            string where = $"seed {Seed}, round {i}: {Convert.ToHexString(bytes)}";
+
+            long taken = BytesTakenBy(bytes, isRequest, where);
+
+            taken.ShouldBeLessThan(4096 + (MostPerByte * (long)bytes.Length), where);
+        }
+    }
+
+    [Theory]
+    [InlineData(100_000, ProtocolError.Malformed)]
+    [InlineData(100_001, ProtocolError.TooManyItems)]
+    [InlineData(-1, ProtocolError.TooManyItems)]
+    internal void Read_CountThatTheBytesCannotHold_TakesNoMemory(int announced, ProtocolError expected)
+    {
+        byte[] request = [1, 0, 0, 13, 0, 0, 0, 1, 0, 103, 0, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];
+        byte[] reply = [0, 0, 6, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];
+
+        RequestCodec.Read(request, out _).ShouldBe(expected);
+        ReplyCodec.Read(reply, out _).ShouldBe(expected);
+        BytesTakenBy(request, isRequest: true, "").ShouldBeLessThan(256);
+        BytesTakenBy(reply, isRequest: false, "").ShouldBeLessThan(256);
+    }
+
+    private static long BytesTakenBy(byte[] bytes, bool isRequest, string where)
+    {
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        try
+        {
+            _ = isRequest ? RequestCodec.Read(bytes, out _) : ReplyCodec.Read(bytes, out _);
+        }
+        catch (Exception fault)
+        {
+            throw new InvalidOperationException(where, fault);
+        }
+
+        return GC.GetAllocatedBytesForCurrentThread() - before;
+    }
+}

@@ -1,0 +1,179 @@
+using System.Buffers;
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+using Pinyon.Store;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+/// <summary>Requests and replies of every kind, from a seed, and what each of them says as text.</summary>
+internal static class Messages
+{
+    public static readonly PeerOperation[] Operations = Enum.GetValues<PeerOperation>();
+
+    public static byte[] BytesOf(PeerRequest request)
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        RequestCodec.Write(request, writer);
+        return writer.WrittenSpan.ToArray();
+    }
+
+    public static byte[] BytesOf(PeerReply reply)
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        ReplyCodec.Write(reply, writer);
+        return writer.WrittenSpan.ToArray();
+    }
+
+    public static PeerRequest AnyRequest(Random random, PeerOperation operation)
+    {
+        var header = new PeerHeader(
+            AnyNumber(random), AnyNumber(random), IsYes(random), AnyNumber(random), random.NextInt64(1L << 32))
+        {
+            LeaseHolder = AnyText(random, 0, 255),
+            RequestsLease = IsYes(random),
+            TraceParent = IsYes(random) ? null : AnyText(random, 1, 100),
+        };
+        int count = operation switch
+        {
+            PeerOperation.RenewReadLease => 0,
+            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
+                or >= PeerOperation.MigrateSlots => 1,
+            PeerOperation.Invalidate => random.Next(10),
+            _ => random.Next(1, 10),
+        };
+        PeerItem[] items = [.. Enumerable.Range(0, count).Select(_ => AnyItem(random, operation))];
+        return new PeerRequest(operation, AnyText(random, 1, 255), header, items);
+    }
+
+    public static PeerReply AnyReply(Random random)
+    {
+        PeerResult[] results = [.. Enumerable.Range(0, random.Next(10)).Select(_ => AnyResult(random))];
+        return new PeerReply(
+            AnyNumber(random), AnyNumber(random), results, AnyNumber(random), random.NextInt64(1L << 32));
+    }
+
+    /// <summary>All that a request says, however its parts are kept.</summary>
+    public static string TextOf(PeerRequest request)
+    {
+        var text = new StringBuilder().Append($"{request.Operation} {request.Group} {request.Header}");
+        foreach (PeerItem item in request.Items)
+        {
+            IEnumerable<string> tags = item.Tags.IsDefault ? [] : item.Tags.Select(HexOf);
+            PeerScan? scan = item.Scan;
+            text.Append($"\n{HexOf(item.Key.Bytes)} = {HexOf(item.Value)} tags {string.Join(',', tags)} ");
+            text.Append(item with { Key = default, Value = default, Tags = default, Scan = null });
+            text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
+            text.Append(HexOf(scan?.Pattern ?? default));
+        }
+
+        return text.ToString();
+    }
+
+    /// <inheritdoc cref="TextOf(PeerRequest)"/>
+    public static string TextOf(PeerReply reply)
+    {
+        var text = new StringBuilder().Append((reply.RingChecksum, reply.Clock, reply.LeaseId, reply.LeaseMilliseconds));
+        foreach (PeerResult result in reply.Results)
+        {
+            PeerScanPage? page = result.Page;
+            text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Page = null }} {result.Metadata} ");
+            text.Append($"{page?.NextCursor} {page?.Count} {string.Join(',', page?.Keys.Select(HexOf) ?? [])}");
+        }
+
+        return text.ToString();
+    }
+
+    private static PeerItem AnyItem(Random random, PeerOperation operation)
+    {
+        bool hasKey = operation is not (PeerOperation.Clear or PeerOperation.Scan);
+        var item = new PeerItem(
+            hasKey ? new CacheKey(AnyBytes(random, 1, 200)) : default,
+            IsYes(random) ? default : AnyBytes(random, 0, 300),
+            (uint)AnyNumber(random),
+            AnyTime(random),
+            (Condition)random.Next((int)Condition.IfVersion + 1),
+            AnyNumber(random))
+        {
+            TimeToIdle = AnyTime(random),
+            Tags = IsYes(random) ? default : [.. AnyPieces(random, random.Next(1, 17))],
+            IsHot = IsYes(random),
+        };
+        return operation switch
+        {
+            PeerOperation.Get or PeerOperation.Load when IsYes(random) => new PeerItem(item.Key),
+            PeerOperation.Update => item with { Update = AnyUpdate(random) },
+            PeerOperation.Scan => item with { Scan = AnyScan(random) },
+            PeerOperation.Replicate or PeerOperation.Clear => item with { State = AnyState(random) },
+            _ => item,
+        };
+    }
+
+    private static PeerUpdate AnyUpdate(Random random)
+    {
+        PeerUpdateKind kind = random.GetItems(Enum.GetValues<PeerUpdateKind>(), 1)[0];
+        return new PeerUpdate(kind, kind is PeerUpdateKind.SetRange ? AnyTime(random) : (long)AnyNumber(random));
+    }
+
+    private static PeerScan AnyScan(Random random) => new(
+        AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512), IsYes(random));
+
+    private static PeerEntryState AnyState(Random random) => new(AnyNumber(random) | 1)
+    {
+        IsRemoved = IsYes(random),
+        IsNegative = IsYes(random),
+        IsProvisional = IsYes(random),
+        RefreshIn = AnyTime(random),
+        StaleIfError = AnyTime(random),
+    };
+
+    private static PeerResult AnyResult(Random random)
+    {
+        PeerStatus status = random.GetItems(Enum.GetValues<PeerStatus>(), 1)[0];
+        var owner = new Member(AnyText(random, 1, 255), IsYes(random) ? "[::1]:7947" : "node2:1", random.Next(1, 101));
+        var result = new PeerResult(
+            status,
+            IsYes(random) ? default : AnyBytes(random, 0, 300),
+            (uint)AnyNumber(random),
+            AnyNumber(random),
+            AnyTime(random),
+            status is PeerStatus.Moved ? owner : null)
+        {
+            IsHot = IsYes(random),
+            NearCacheMilliseconds = AnyTime(random),
+        };
+        return random.Next(4) switch
+        {
+            0 => result with { Metadata = new PeerEntryMetadata(AnyTime(random), AnyNumber(random), AnyTime(random)) },
+            1 => result with { Page = AnyPage(random) },
+            _ => result,
+        };
+    }
+
+    private static PeerScanPage AnyPage(Random random) =>
+        new(AnyNumber(random), random.Next(), [.. AnyPieces(random, random.Next(9))]);
+
+    private static bool IsYes(Random random) => random.Next(2) == 0;
+
+    /// <summary>A number of any length in bits, zero among them.</summary>
+    private static ulong AnyNumber(Random random) =>
+        IsYes(random) ? 0 : (ulong)random.NextInt64(long.MinValue, long.MaxValue) >> random.Next(64);
+
+    private static long AnyTime(Random random) => IsYes(random) ? 0 : (long)(AnyNumber(random) & long.MaxValue);
+
+    private static string AnyText(Random random, int least, int most) =>
+        new(random.GetItems<char>("abcxyz019-.ß键", random.Next(least, IsYes(random) ? most + 1 : least + 10)));
+
+    private static byte[] AnyBytes(Random random, int least, int most)
+    {
+        byte[] bytes = new byte[random.Next(least, most + 1)];
+        random.NextBytes(bytes);
+        return bytes;
+    }
+
+    /// <summary>Tags, or keys of a page.</summary>
+    private static IEnumerable<ReadOnlyMemory<byte>> AnyPieces(Random random, int count) =>
+        Enumerable.Range(0, count).Select(_ => (ReadOnlyMemory<byte>)AnyBytes(random, 1, 50));
+
+    private static string HexOf(ReadOnlyMemory<byte> bytes) => Convert.ToHexString(bytes.Span);
+}

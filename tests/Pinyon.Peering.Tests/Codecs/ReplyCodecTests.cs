@@ -1,0 +1,143 @@
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+public sealed class ReplyCodecTests
+{
+    private const int Seed = 20261218;
+
+    [Fact]
+    public void WriteAndRead_AnyReply_IsTheSameReply()
+    {
+        var random = new Random(Seed);
+        for (int i = 0; i < 3000; i++)
+        {
+            PeerReply reply = Messages.AnyReply(random);
+
+            ReplyCodec.Read(Messages.BytesOf(reply), out PeerReply? read).ShouldBe(ProtocolError.None, $"seed {Seed}, {i}");
+
+            Messages.TextOf(read!).ShouldBe(Messages.TextOf(reply), $"seed {Seed}, round {i}");
+        }
+    }
+
+    [Fact]
+    public void Write_AValue_IsTheseBytes()
+    {
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), Version: 7);
+        var reply = new PeerReply(0x11, 0x22, [result], 0x33, 0x44);
+        string expected = string.Concat(
+            "1C00",                                                      // length of the header
+            "1100000000000000", "2200000000000000", "3300000000000000", "44000000",
+            "13000000", "01000000",                                      // length of the meta part, number of results
+            "00", "0500", "01000000", "0700000000000000",                // status, fields, length of the value, version
+            "76");
+
+        Convert.ToHexString(Messages.BytesOf(reply)).ShouldBe(expected);
+    }
+
+    [Fact]
+    public void Statuses_OnTheWire_KeepTheirNumbers() => Enum.GetNames<PeerStatus>().ShouldBe(
+    [
+        "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
+        "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
+        "LoadLeaseGranted",
+    ]);
+
+    [Theory]
+    [InlineData(28, 1, 2, 3, 4)]
+    [InlineData(24, 1, 2, 3, 0)]
+    [InlineData(16, 1, 2, 0, 0)]
+    [InlineData(0, 0, 0, 0, 0)]
+    [InlineData(29, 1, 2, 3, 4)]
+    [InlineData(1000, 1, 2, 3, 4)]
+    public void Read_ShorterOrLongerHeader_HasZerosOrIsSkipped(
+        int length, ulong ring, ulong clock, ulong lease, long leaseTime)
+    {
+        byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Stored)], 3, 4));
+
+        ReplyCodec.Read(Damage.WithHeader(bytes, length), out PeerReply? read).ShouldBe(ProtocolError.None);
+
+        (read!.RingChecksum, read.Clock, read.LeaseId, read.LeaseMilliseconds).ShouldBe((ring, clock, lease, leaseTime));
+        read.Results.Single().Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Read_ResultThatCannotBe_NamesItsFault()
+    {
+        var found = new PeerResult(PeerStatus.Found);
+
+        Judge(found).ShouldBe(ProtocolError.None);
+        Judge(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
+        Judge(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) }).ShouldBe(ProtocolError.BadDuration);
+        Judge(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
+        Judge(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
+        byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
+        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(ProtocolError.Unsupported);
+    }
+
+    [Theory]
+    [InlineData("node2", "127.0.0.1:7947", 1, ProtocolError.None)]
+    [InlineData("node2", "[::1]:7947", 100, ProtocolError.None)]
+    [InlineData("", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData(" ", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData("node\uFFFD", "127.0.0.1:7947", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:0", 1, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:7947", 0, ProtocolError.BadOwner)]
+    [InlineData("node2", "127.0.0.1:7947", 101, ProtocolError.BadOwner)]
+    internal void Read_MovedToAnOwner_MustBeAMember(string name, string address, byte weight, ProtocolError expected)
+    {
+        Judge(Moved(name, address, weight)).ShouldBe(expected);
+        Judge(Moved(new string('n', 256), address, 1)).ShouldBe(ProtocolError.BadOwner);
+    }
+
+    [Fact]
+    public void Read_PageThatCannotBe_NamesItsFault()
+    {
+        ReadOnlyMemory<byte> key = new byte[] { 97 };
+
+        JudgePage(int.MaxValue).ShouldBe(ProtocolError.None);
+        JudgePage(1L + int.MaxValue).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(-1).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(2, new byte[9], default).ShouldBe(ProtocolError.EmptyKey);
+        JudgePage(1, [.. Enumerable.Repeat(key, 100_000)]).ShouldBe(ProtocolError.None);
+        JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.TooManyItems);
+
+        static ProtocolError JudgePage(long count, params ReadOnlyMemory<byte>[] keys) =>
+            Judge(Messages.BytesOf(new PeerReply(
+                1, 2, [new PeerResult(PeerStatus.Found) { Page = new PeerScanPage(0, count, keys) }])));
+    }
+
+    [Fact]
+    public void Read_MoreResultsThanThereCanBe_IsRefused()
+    {
+        PeerResult[] results = [.. Enumerable.Repeat(new PeerResult(PeerStatus.Found), 100_001)];
+
+        Judge(Messages.BytesOf(new PeerReply(1, 2, results[1..]))).ShouldBe(ProtocolError.None);
+        Judge(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(ProtocolError.TooManyItems);
+    }
+
+    private static ProtocolError Judge(PeerResult result) => Judge(Messages.BytesOf(new PeerReply(1, 2, [result])));
+
+    private static ProtocolError Judge(byte[] bytes)
+    {
+        ProtocolError fault = ReplyCodec.Read(bytes, out PeerReply? read);
+        (read is null).ShouldBe(fault is not ProtocolError.None);
+        return fault;
+    }
+
+    /// <summary>A reply that no member writes: an owner by name, address and weight.</summary>
+    private static byte[] Moved(string name, string address, byte weight)
+    {
+        byte[] result = [(byte)PeerStatus.Moved, 1 << 4, 0, .. Text(name), .. Text(address), weight];
+        return [0, 0, .. BitConverter.GetBytes(result.Length + 4), 1, 0, 0, 0, .. result];
+
+        static byte[] Text(string text) =>
+            [.. BitConverter.GetBytes((ushort)Encoding.UTF8.GetByteCount(text)), .. Encoding.UTF8.GetBytes(text)];
+    }
+}

@@ -1,0 +1,290 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+using Pinyon.Store;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+public sealed class RequestCodecTests
+{
+    private const int Seed = 20261218;
+
+    private static readonly PeerHeader Header = new(RingChecksum: 1, Clock: 2, IsFinal: false, NotAfter: 3);
+
+    [Fact]
+    public void WriteAndRead_AnyRequest_IsTheSameRequest()
+    {
+        var random = new Random(Seed);
+        for (int i = 0; i < 300; i++)
+        {
+            foreach (PeerOperation operation in Messages.Operations)
+            {
+                PeerRequest request = Messages.AnyRequest(random, operation);
+
+                ProtocolError fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
+
+                fault.ShouldBe(ProtocolError.None, $"seed {Seed}, round {i}, {operation}");
+                Messages.TextOf(read!).ShouldBe(Messages.TextOf(request), $"seed {Seed}, round {i}");
+            }
+        }
+    }
+
+    [Fact]
+    public void Write_AGet_IsTheseBytes()
+    {
+        var header = new PeerHeader(0x0807060504030201, 0x11, IsFinal: true, NotAfter: 0x22, WaitMilliseconds: 0x33)
+        {
+            LeaseHolder = "n1",
+        };
+        var request = new PeerRequest(PeerOperation.Get, "grp", header, [new PeerItem("key")]);
+        string expected = string.Concat(
+            "1F00",                                                      // length of the header
+            "00", "01", "0102030405060708", "1100000000000000", "2200000000000000", "33000000", "00",
+            "16000000",                                                  // length of the meta part
+            "0300677270", "02006E31", "0000", "01000000",                // group, holder, trace, number of items
+            "0000", "03006B6579");                                       // fields and key of the item
+
+        Convert.ToHexString(Messages.BytesOf(request)).ShouldBe(expected);
+    }
+
+    [Fact]
+    public void Operations_OnTheWire_KeepTheirNumbers()
+    {
+        Enum.GetNames<PeerOperation>().ShouldBe(
+        [
+            "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
+            "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
+            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease",
+        ]);
+        Enum.GetNames<PeerUpdateKind>().ShouldBe(
+        [
+            "Increment", "Append", "SetRange", "GetAndSet", "GetAndRemove", "Expire", "ExpireAndIdle", "Persist",
+        ]);
+        Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);
+    }
+
+    [Fact]
+    public void Write_AskingForSpace_AsksForWhatItWrites()
+    {
+        var random = new Random(Seed);
+        foreach (PeerOperation operation in Enumerable.Repeat(Messages.Operations, 50).SelectMany(all => all))
+        {
+            var writer = new ExactWriter();
+            RequestCodec.Write(Messages.AnyRequest(random, operation), writer);
+            writer.Written.ShouldBe(writer.Asked, $"{operation}, seed {Seed}");
+        }
+    }
+
+    [Fact]
+    public void Read_ShorterHeader_HasZerosAtItsEnd()
+    {
+        PeerHeader header = new(ulong.MaxValue, ulong.MaxValue, IsFinal: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
+        byte[] bytes = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [new PeerItem("k")]));
+        (int Length, PeerHeader Expected)[] cases =
+        [
+            (30, header),
+            (26, header with { WaitMilliseconds = 0 }),
+            (18, header with { WaitMilliseconds = 0, NotAfter = 0 }),
+            (10, header with { WaitMilliseconds = 0, NotAfter = 0, Clock = 0 }),
+            (2, new PeerHeader(0, 0, IsFinal: true, 0)),
+            (1, new PeerHeader(0, 0, IsFinal: false, 0)),
+        ];
+
+        foreach ((int length, PeerHeader expected) in cases)
+        {
+            RequestCodec.Read(Damage.WithHeader(bytes, length), out PeerRequest? read).ShouldBe(ProtocolError.None);
+
+            read!.Header.ShouldBe(expected with { LeaseHolder = "" });
+            read.Operation.ShouldBe(PeerOperation.Set);
+        }
+
+        RequestCodec.Read(Damage.WithHeader(bytes, 0), out _).ShouldBe(ProtocolError.NoHeader);
+    }
+
+    [Theory]
+    [InlineData(31)]
+    [InlineData(300)]
+    public void Read_HeaderWithNewerFields_SkipsThem(int length)
+    {
+        PeerRequest request = Messages.AnyRequest(new Random(Seed), PeerOperation.Set);
+
+        RequestCodec.Read(Damage.WithHeader(Messages.BytesOf(request), length), out PeerRequest? read)
+            .ShouldBe(ProtocolError.None);
+
+        Messages.TextOf(read!).ShouldBe(Messages.TextOf(request));
+    }
+
+    [Fact]
+    public void Read_UnknownOperationOrBit_IsUnsupported()
+    {
+        byte[] bytes = Messages.BytesOf(Of(PeerOperation.Get, new PeerItem("k")));
+        int fields = bytes.Length - 5;
+
+        foreach ((int place, byte value) in new (int, byte)[]
+        {
+            (2, (byte)Messages.Operations.Length), (2, 255), (3, 4), (3, 128), (fields + 1, 8), (fields + 1, 128),
+        })
+        {
+            RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read).ShouldBe(ProtocolError.Unsupported);
+            read.ShouldBeNull();
+        }
+    }
+
+    [Fact]
+    public void Read_NamesThatCannotBe_NamesItsFault()
+    {
+        PeerRequest request = Of(PeerOperation.Get, new PeerItem("k"));
+
+        Judge(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
+        Judge(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
+        Judge(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
+        Judge(request with { Header = Header with { LeaseHolder = new string('ß', 255) } }).ShouldBe(ProtocolError.None);
+        Judge(request with { Header = Header with { LeaseHolder = new string('h', 256) } }).ShouldBe(ProtocolError.BadLeaseHolder);
+        byte[] bytes = Messages.BytesOf(request);
+        RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _).ShouldBe(ProtocolError.Malformed, "the group is not UTF-8");
+    }
+
+    [Fact]
+    public void Read_NumberOfItems_IsAsTheOperationHasIt()
+    {
+        PeerItem[] two = [new("k"), new("l")];
+        var append = new PeerUpdate(PeerUpdateKind.Append);
+
+        foreach (PeerOperation operation in Messages.Operations)
+        {
+            bool takesNone = operation is PeerOperation.Invalidate or PeerOperation.RenewReadLease;
+            Judge(Of(operation)).ShouldBe(takesNone ? ProtocolError.None : ProtocolError.NoItems, $"{operation}");
+        }
+
+        Judge(Of(PeerOperation.Get, two)).ShouldBe(ProtocolError.None);
+        Judge(Of(PeerOperation.RenewReadLease, two[0])).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Clear, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Publish, two)).ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
+            .ShouldBe(ProtocolError.TooManyItems);
+        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
+        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(ProtocolError.TooManyItems);
+    }
+
+    [Theory]
+    [InlineData("Clear", 0, ProtocolError.None)]
+    [InlineData("Clear", 1, ProtocolError.KeyTooLong)]
+    [InlineData("RemoveTag", 0, ProtocolError.EmptyKey)]
+    [InlineData("RemoveTag", 255, ProtocolError.None)]
+    [InlineData("RemoveTag", 256, ProtocolError.BadTag)]
+    [InlineData("Explain", 0, ProtocolError.EmptyKey)]
+    [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
+    [InlineData("Explain", 65_535, ProtocolError.None)]
+    internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
+        Judge(Of(
+            Enum.Parse<PeerOperation>(operation),
+            new PeerItem(length == 0 ? default : new CacheKey(new byte[length])))).ShouldBe(expected);
+
+    [Fact]
+    public void Read_ItemThatCannotBe_NamesItsFault()
+    {
+        var item = new PeerItem("k");
+        var tag = new ReadOnlyMemory<byte>(new byte[255]);
+
+        JudgeSet(item with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
+        JudgeSet(item with { TimeToIdle = long.MinValue }).ShouldBe(ProtocolError.BadDuration);
+        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 16)] }).ShouldBe(ProtocolError.None);
+        JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 17)] }).ShouldBe(ProtocolError.TooManyTags);
+        JudgeSet(item with { Tags = [tag, default] }).ShouldBe(ProtocolError.BadTag);
+        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.BadUpdate);
+        JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.BadScan);
+
+        byte[] conditional = Messages.BytesOf(Of(PeerOperation.Set, item with { When = Condition.IfVersion }));
+        RequestCodec.Read(conditional, out _).ShouldBe(ProtocolError.None);
+        RequestCodec.Read(Damage.Put(conditional, conditional.Length - 1, 4), out _)
+            .ShouldBe(ProtocolError.UnknownCondition);
+
+        static ProtocolError JudgeSet(PeerItem item) => Judge(Of(PeerOperation.Set, item));
+    }
+
+    [Fact]
+    public void Read_StateThatCannotBe_NamesItsFault()
+    {
+        JudgeState(new PeerEntryState(1)).ShouldBe(ProtocolError.None);
+        JudgeState(null).ShouldBe(ProtocolError.NoState);
+        JudgeState(new PeerEntryState(0)).ShouldBe(ProtocolError.NoState);
+        JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDuration);
+        JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDuration);
+
+        static ProtocolError JudgeState(PeerEntryState? state) =>
+            Judge(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
+    }
+
+    [Fact]
+    public void Read_UpdateThatCannotBe_NamesItsFault()
+    {
+        JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
+        JudgeUpdate(null).ShouldBe(ProtocolError.BadUpdate);
+        JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(ProtocolError.BadUpdate);
+        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadUpdate);
+
+        static ProtocolError JudgeUpdate(PeerUpdate? update) =>
+            Judge(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));
+    }
+
+    [Fact]
+    public void Read_ScanThatCannotBe_NamesItsFault()
+    {
+        JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(ProtocolError.None);
+        JudgeScan(null).ShouldBe(ProtocolError.BadScan);
+        JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadScan);
+        JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadScan);
+
+        static ProtocolError JudgeScan(PeerScan? scan) => Judge(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
+    }
+
+    [Fact]
+    public void Write_ConditionOfTheOwner_DoesNotTravel() => Should.Throw<ArgumentOutOfRangeException>(
+        () => Messages.BytesOf(Of(PeerOperation.Set, new PeerItem("k", When: Condition.IfNewer))));
+
+    [Fact]
+    public void Read_KeysValuesAndTags_AreSlicesOfTheMessage()
+    {
+        byte[] bytes = Messages.BytesOf(Of(
+            PeerOperation.Set, new PeerItem("key", "value"u8.ToArray()) { Tags = ["tag"u8.ToArray()] }));
+        RequestCodec.Read(bytes, out PeerRequest? read).ShouldBe(ProtocolError.None);
+        PeerItem item = read!.Items[0];
+
+        Array.Clear(bytes);
+
+        item.Key.Bytes.ToArray().ShouldBe(new byte[3]);
+        item.Value.ToArray().ShouldBe(new byte[5]);
+        item.Tags[0].ToArray().ShouldBe(new byte[3]);
+    }
+
+    private static ProtocolError Judge(PeerRequest request)
+    {
+        ProtocolError fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
+        (read is null).ShouldBe(fault is not ProtocolError.None);
+        return fault;
+    }
+
+    private static PeerRequest Of(PeerOperation operation, params PeerItem[] items) =>
+        new(operation, "g", Header, items);
+
+    /// <summary>Gives exactly what it is asked for.</summary>
+    private sealed class ExactWriter : IBufferWriter<byte>
+    {
+        public int Asked { get; private set; }
+
+        public int Written { get; private set; }
+
+        public void Advance(int count) => Written += count;
+
+        public Memory<byte> GetMemory(int sizeHint = 0)
+        {
+            Asked += sizeHint;
+            return new byte[sizeHint];
+        }
+
+        public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+    }
+}

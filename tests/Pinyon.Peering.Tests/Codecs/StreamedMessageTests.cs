@@ -1,0 +1,73 @@
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+/// <summary>Messages whose one long value is still to come when they are read.</summary>
+public sealed class StreamedMessageTests
+{
+    private const int Long = 100_000;
+
+    [Fact]
+    public void WriteAndRead_ALongValueThatFollows_IsReadFromItsStream()
+    {
+        using var value = new Following(Long);
+        var request = new PeerRequest(
+            PeerOperation.Set, "g", new PeerHeader(1, 2, false, 3), [new PeerItem("k") { Stream = value }]);
+        var reply = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]);
+
+        RequestCodec.Read(Messages.BytesOf(request), value, out PeerRequest? asked).ShouldBe(ProtocolError.None);
+        ReplyCodec.Read(Messages.BytesOf(reply), value, out PeerReply? answered).ShouldBe(ProtocolError.None);
+
+        asked!.Items[0].Stream.ShouldBeSameAs(value);
+        answered!.Results[0].Stream.ShouldBeSameAs(value);
+        (asked.Items[0].Length, answered.Results[0].Length).ShouldBe((Long, Long));
+    }
+
+    [Theory]
+    [InlineData(Long - 1)]
+    [InlineData(Long + 1)]
+    [InlineData(0)]
+    public void Read_WithAnotherLengthThanFollows_IsMalformed(int follows)
+    {
+        using var value = new Following(Long);
+        using var other = new Following(follows);
+        byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]));
+
+        ReplyCodec.Read(bytes, other, out PeerReply? read).ShouldBe(ProtocolError.Malformed);
+
+        read.ShouldBeNull();
+        ReplyCodec.Read(bytes, out _).ShouldBe(ProtocolError.Malformed, "nothing follows");
+    }
+
+    [Fact]
+    public void Read_WithoutAValueThoughOneFollows_IsMalformed()
+    {
+        using var value = new Following(Long);
+        byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound)]));
+
+        ReplyCodec.Read(bytes, value, out _).ShouldBe(ProtocolError.Malformed);
+    }
+
+    /// <summary>The core reads a stream from the first place only; elsewhere the value would be lost.</summary>
+    [Fact]
+    public void Read_ValueThatFollowsIsNotTheFirstOrHasCompany_IsMalformed()
+    {
+        using var value = new Following(Long);
+        var header = new PeerHeader(1, 2, false, 3);
+        var item = new PeerItem("k") { Stream = value };
+        var result = new PeerResult(PeerStatus.Found) { Stream = value };
+
+        byte[] request = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [item, new PeerItem("l")]));
+        byte[] reply = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound), result]));
+
+        RequestCodec.Read(request, value, out _).ShouldBe(ProtocolError.Malformed);
+        ReplyCodec.Read(reply, value, out _).ShouldBe(ProtocolError.Malformed);
+    }
+
+    private sealed class Following(int length) : ValueStream(length)
+    {
+        protected override ValueTask<int> ReadNextAsync(
+            Memory<byte> destination, CancellationToken cancellationToken) => new(destination.Length);
+    }
+}

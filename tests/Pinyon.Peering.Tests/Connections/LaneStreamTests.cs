@@ -1,0 +1,80 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>TLS has its place between a lane and its socket.</summary>
+public sealed class LaneStreamTests
+{
+    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Lane_OverTlsOnBlockingThreads_CarriesRequestsOfManyCallers()
+    {
+        (Socket one, Socket other) = await ConnectAsync();
+        using X509Certificate2 certificate = MakeCertificate();
+        using var parked = new DeferredReplyStore(TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), parked, NullLogger.Instance, TimeProvider.System);
+        var member = new Member("node1", "127.0.0.1:1");
+        var client = new ClientConnection(
+            member, new PeerConnectionOptions(), observer: null, (_, _, _, _) => throw new InvalidOperationException());
+        ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
+        ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);
+
+        PeerReply[] replies = await Task.WhenAll(Enumerable.Range(0, 200).Select(i =>
+            client.SendAsync(PeerRequests.Get(BitConverter.GetBytes(i)), Long, Token).AsTask()));
+
+        replies.Select(reply => BitConverter.ToInt32(reply.Results[0].Value.Span)).ShouldBe(Enumerable.Range(0, 200));
+        client.Close(PeerFailure.Unreachable, "the test is over");
+    }
+
+    private static void Serve(PeerPortContext port, Socket socket, X509Certificate2 certificate)
+    {
+        using var stream = new SslStream(new PollingSocketStream(socket));
+        stream.AuthenticateAsServer(certificate);
+        using var lane = new ServerConnection(port, stream);
+        while (lane.Receive(stream.Read(lane.ReceiveBuffer.Span)))
+        {
+        }
+    }
+
+    private static void Carry(ClientConnection lane, Socket socket, X509Certificate2 certificate)
+    {
+        using var stream = new SslStream(new PollingSocketStream(socket));
+        stream.AuthenticateAsClient(new SslClientAuthenticationOptions
+        {
+            TargetHost = "node1",
+            RemoteCertificateValidationCallback = (_, shown, _, _) => shown!.Equals(certificate),
+        });
+        lane.Open(stream);
+        while (!lane.IsClosed) lane.Receive(stream.Read(lane.ReceiveBuffer.Span), static call => call.CompleteOnThreadPool());
+    }
+
+    private static async Task<(Socket One, Socket Other)> ConnectAsync()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var one = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await one.ConnectAsync(listener.LocalEndpoint, Token);
+        return (one, await listener.AcceptSocketAsync(Token));
+    }
+
+    private static X509Certificate2 MakeCertificate()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=node1", key, HashAlgorithmName.SHA256);
+        DateTimeOffset now = TimeProvider.System.GetUtcNow();
+        return request.CreateSelfSigned(now.AddDays(-1), now.AddDays(1));
+    }
+}

@@ -1,0 +1,130 @@
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>Continuations of callers on the thread that read their replies.</summary>
+/// <remarks>They block threads of the pool, so no other test runs beside them.</remarks>
+[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(LaneTurnTests))]
+public sealed class LaneTurnTests : IDisposable
+{
+    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+
+    private readonly FakeTimeProvider _time = new();
+    private readonly ReadLoopWatchdog _watch;
+    private readonly PendingRequests _calls = new(static () => new TimeoutException(), observer: null, TimeProvider.System);
+    private readonly TaskCompletionSource _readsOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ReadLoop _turn;
+
+    /// <summary>One for each continuation. A test that ended before them would dispose what they wait for.</summary>
+    private readonly List<Task> _ended = [];
+
+    public LaneTurnTests()
+    {
+        _watch = new ReadLoopWatchdog(_time);
+        _turn = new ReadLoop(_watch, _readsOn.SetResult, _time);
+        _watch.Add(_turn);
+    }
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _watch.Dispose();
+
+    [Fact]
+    public void HandOver_WhoAreQuick_GoOnHereInTheirOrder()
+    {
+        List<(int, int)> wentOn = [];
+        for (int i = 0; i < 20; i++)
+        {
+            int number = i;
+            Add(() => wentOn.Add((number, Environment.CurrentManagedThreadId)));
+        }
+
+        _turn.CompleteBatch().ShouldBeTrue();
+        Add(() => wentOn.Add((20, Environment.CurrentManagedThreadId)));
+        _turn.CompleteBatch().ShouldBeTrue();
+
+        wentOn.ShouldBe(Enumerable.Range(0, 21).Select(i => (i, Environment.CurrentManagedThreadId)));
+        _readsOn.Task.IsCompleted.ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task HandOver_BehindThoseWhoTakeLong_GoesOnElsewhere()
+    {
+        using var read = new ManualResetEventSlim();
+        var last = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Add(() => _time.Advance(TimeSpan.FromMicroseconds(700)));   // the budget is 500, the watch's 1000
+        for (int i = 0; i < 20; i++)
+        {
+            int number = i;
+            Add(() => read.Wait(number < 8 ? TimeSpan.Zero : Long, Token));
+        }
+
+        Add(last.SetResult);
+
+        // The calls behind it wait until it returns, which it would never do if they were to continue here.
+        _turn.CompleteBatch().ShouldBeTrue();
+        read.Set();
+
+        await last.Task.WaitAsync(Long, Token);
+        await Task.WhenAll(_ended).WaitAsync(Long, Token);
+    }
+
+    [Fact]
+    public async Task HandOver_WhoBlocks_LosesTheTurnAndTheOthersGoOn()
+    {
+        using var free = new ManualResetEventSlim();
+        var other = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Add(() => Block(free));
+        Add(other.SetResult);
+
+        var handingOver = Task.Run(_turn.CompleteBatch, Token);
+
+        await _readsOn.Task.WaitAsync(Long, Token);
+        await other.Task.WaitAsync(Long, Token);
+        handingOver.IsCompleted.ShouldBeFalse();
+        free.Set();
+        (await handingOver.WaitAsync(Long, Token)).ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task HandOver_OfSeveralWhoBlock_LetsEachOtherOneGoOn()
+    {
+        using var free = new ManualResetEventSlim();
+        var last = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        for (int i = 0; i < 3; i++)
+        {
+            Add(() => Block(free));
+        }
+
+        Add(last.SetResult);
+
+        var handingOver = Task.Run(_turn.CompleteBatch, Token);
+
+        await last.Task.WaitAsync(Long, Token);
+        free.Set();
+        await Task.WhenAll([handingOver, .. _ended]).WaitAsync(Long, Token);
+    }
+
+    /// <summary>Blocks for longer than a turn may last.</summary>
+    private void Block(ManualResetEventSlim free)
+    {
+        _time.Advance(TimeSpan.FromMilliseconds(5));
+        free.Wait(Long, Token);
+    }
+
+    private void Add(Action goOn)
+    {
+        _calls.TryAdd(PeerRequests.Get(), Long, out PendingRequest? call).ShouldBeTrue();
+        _calls.Remove(call.Id).ShouldBeSameAs(call);
+        call.SetOutcome(new PeerReply(1, 2, []), null);
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ended.Add(ended.Task);
+        call.ReplyTask.GetAwaiter().OnCompleted(goOn + ended.SetResult);
+        _turn.Add(call);
+    }
+}

@@ -1,0 +1,336 @@
+using System.Net;
+using System.Net.Sockets;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>The client side of a lane, with owners that answer incorrectly, late or never.</summary>
+/// <remarks>Pings are tested in <see cref="LaneInVirtualTimeTests"/>.</remarks>
+public sealed class PeerLaneFaultTests : IDisposable
+{
+    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
+
+    private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
+    private readonly ReadLoopWatchdog _watch = new(TimeProvider.System);
+    private Peer _lane;
+    private volatile bool _hasThreads = true;
+
+    public PeerLaneFaultTests()
+    {
+        _owner.Start();
+        _lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+    }
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose()
+    {
+        _lane.Dispose();
+        _watch.Dispose();
+        _owner.Dispose();
+    }
+
+    [Fact]
+    public async Task Ask_RepliesInAnotherOrder_FindTheirRequests()
+    {
+        Task<PeerReply> first = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        uint one = await owner.ReadCallAsync();
+        Task<PeerReply> second = AskAsync();
+        uint two = await owner.ReadCallAsync();
+
+        await owner.ReplyAsync(two, Reply with { RingChecksum = 22 });
+        await owner.ReplyAsync(one, Reply with { RingChecksum = 11 });
+
+        (await first.WaitAsync(Long, Token)).RingChecksum.ShouldBe(11UL);
+        (await second.WaitAsync(Long, Token)).RingChecksum.ShouldBe(22UL);
+    }
+
+    [Fact]
+    public async Task Ask_ReplyThatNobodyAskedFor_IsPassedOver()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+
+        await owner.ReplyAsync(call + 1, Reply);
+        await owner.ReplyAsync(call, Reply);
+        await owner.ReplyAsync(call, Reply);
+
+        (await asked.WaitAsync(Long, Token)).RingChecksum.ShouldBe(1UL);
+        Task<PeerReply> next = AskAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await next.WaitAsync(Long, Token);
+    }
+
+    [Theory]
+    [InlineData(RejectionCode.Unsupported, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Invalid, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Failed, PeerFailure.InvalidMessage, false)]
+    [InlineData((RejectionCode)200, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Busy, PeerFailure.Busy, false)]
+    [InlineData(RejectionCode.ReplyLost, PeerFailure.Busy, true)]
+    internal async Task Ask_Refusal_IsThatKindOfFailureAndSaysWhy(
+        RejectionCode refusal, PeerFailure failure, bool wasOfReply)
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+
+        await owner.SendAsync(RawLane.Frame(
+            await owner.ReadCallAsync(), FrameType.Rejection, [(byte)refusal, .. "the reason"u8]));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
+        told.Failure.ShouldBe(failure);
+        told.Message.ShouldEndWith("the reason");
+        told.WasNeverSent.ShouldBeFalse();
+        told.IsReplyFailure.ShouldBe(wasOfReply);
+    }
+
+    [Fact]
+    public async Task Ask_AnswerOfAnUnknownKind_IsBrokenForItsCallerAlone()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+
+        await owner.SendAsync(RawLane.Frame(await owner.ReadCallAsync(), (FrameType)250));
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        Task<PeerReply> next = AskAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await next.WaitAsync(Long, Token);
+    }
+
+    [Fact]
+    public async Task Ask_MemberWithoutACommonVersion_IsBrokenSaysWhichAndWasNeverSent()
+    {
+        PeerHello older = PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 };
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner, new HelloMessage(older));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
+
+        told.Failure.ShouldBe(PeerFailure.InvalidMessage);
+        told.Message.ShouldEndWith("it supports only versions 0 to 0 of the protocol");
+        told.WasNeverSent.ShouldBeTrue();
+        await owner.EndAsync();
+    }
+
+    [Fact]
+    public async Task Ask_MemberThatRefusesTheConnection_SaysItsSentence()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner, new HelloMessage(PeerHello.Unknown, "Not today."));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
+
+        told.Message.ShouldEndWith("it refused the connection: Not today.");
+        told.WasNeverSent.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Ask_MemberThatNeverSaysHello_IsUnreachableAndWasNeverSent()
+    {
+        _lane.Dispose();
+        _lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = TimeSpan.FromMilliseconds(300) });
+        Task<PeerReply> asked = AskAsync();
+        using Socket owner = await _owner.AcceptSocketAsync(Token);
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
+
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.Message.ShouldContain("hello");
+        told.WasNeverSent.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Ask_LoadWhoseCallerLeaves_TellsTheOwner()
+    {
+        using var leaving = new CancellationTokenSource();
+        PeerRequest load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
+        Task<PeerReply> asked = _lane.SendAsync(load, Long, leaving.Token).AsTask();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+
+        await leaving.CancelAsync();
+
+        (await owner.ReadAsync()).Frame.ShouldBe(new FrameHeader(0, call, FrameType.Cancel));
+        await Should.ThrowAsync<OperationCanceledException>(asked);
+    }
+
+    [Fact]
+    public async Task Ask_ReplyThatIsNone_IsBrokenForItsCallerAlone()
+    {
+        Task<PeerReply> first = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        uint one = await owner.ReadCallAsync();
+        Task<PeerReply> second = AskAsync();
+        uint two = await owner.ReadCallAsync();
+
+        await owner.SendAsync(RawLane.Frame(one, FrameType.Reply, 0xff, 0xff, 0xff));
+        await owner.ReplyAsync(two, Reply with { Results = [] });
+        Task<PeerReply> third = AskAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+
+        await third.WaitAsync(Long, Token);
+        (await Should.ThrowAsync<PeerException>(first)).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await Should.ThrowAsync<PeerException>(second)).Message.ShouldContain("0 results for 1 items");
+    }
+
+    [Fact]
+    public async Task Ask_MemberThatSpeaksHttp_IsBrokenAndNotTooLarge()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using var owner = new RawLane(await _owner.AcceptSocketAsync(Token));
+        await owner.ReadHelloAsync();
+
+        await owner.SendAsync("HTTP/1.1 400 Bad Request\r\n\r\n"u8.ToArray());
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+    }
+
+    [Fact]
+    public async Task Ask_FrameTooLong_EndsTheLaneAndTheNextIsNew()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, await owner.ReadCallAsync(), FrameType.Reply).Write(header);
+        await owner.SendAsync(header);
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+
+        await AskTheNextLaneAsync();
+    }
+
+    [Fact]
+    public async Task Ask_WhoseReplyCameBeforeTheLaneBroke_HasIt()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, 1, FrameType.Reply).Write(header);
+
+        await owner.SendAsync([.. RawLane.Frame(call, Reply), .. header]);
+
+        (await asked.WaitAsync(Long, Token)).RingChecksum.ShouldBe(1UL);
+        await AskTheNextLaneAsync();
+    }
+
+    [Fact]
+    public async Task Ask_OwnerThatLeaves_IsUnreachableAndMayHaveHeard()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using (RawLane owner = await RawLane.AcceptAsync(_owner))
+        {
+            await owner.ReadCallAsync();
+        }
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token));
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.WasNeverSent.ShouldBeFalse();
+        await AskTheNextLaneAsync();
+    }
+
+    [Fact]
+    public async Task Ask_NobodyThere_IsUnreachableAndWasNeverSent()
+    {
+        _owner.Stop();
+
+        PeerException told = await Should.ThrowAsync<PeerException>(AskAsync().WaitAsync(Long, Token));
+
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.WasNeverSent.ShouldBeTrue();
+        told.Message.ShouldStartWith("node1 (127.0.0.1:");
+        told.Message.ShouldContain("is unreachable");
+    }
+
+    [Fact]
+    public async Task Ask_WithoutAThreadForTheLane_IsUnreachableAndTheNextLaneIsNew()
+    {
+        _hasThreads = false;
+
+        PeerException told = await Should.ThrowAsync<PeerException>(AskAsync);
+
+        told.WasNeverSent.ShouldBeTrue();
+        _hasThreads = true;
+        await AskTheNextLaneAsync();
+    }
+
+    [Fact]
+    public async Task Caller_ThatBlocksTheLaneWhileThereIsNoOtherThread_EndsOnlyTheLane()
+    {
+        Task<PeerReply> unanswered = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        await owner.ReadCallAsync();
+        _hasThreads = false;
+        Task blocking = AskAsync().ContinueWith(
+            _ => SpinWait.SpinUntil(() => unanswered.IsCompleted, Long),
+            Token,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+
+        (await Should.ThrowAsync<PeerException>(unanswered)).Message.ShouldContain("There is no other thread");
+        await blocking;
+    }
+
+    [Fact]
+    public async Task Ask_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows()
+    {
+        Task<PeerReply> first = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        using Peer lane = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+        PeerRequest large = PeerRequests.Set("k"u8, new byte[60 << 10]);
+
+        var asked = new List<Task<PeerReply>>();
+        while (asked.Count < 10_000 && !asked.Exists(static task => task.IsFaulted))
+        {
+            asked.Add(lane.SendAsync(large, Long, Token).AsTask());
+        }
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.Find(static task => task.IsFaulted)!);
+        told.Failure.ShouldBe(PeerFailure.Busy);
+        lane.Dispose();
+        foreach (Task<PeerReply> task in asked)
+        {
+            await Should.ThrowAsync<PeerException>(task);
+        }
+
+        _lane.Dispose();
+        await Should.ThrowAsync<PeerException>(first);
+    }
+
+    private Peer Connect(PeerConnectionOptions options)
+    {
+        var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
+        var bulk = new BulkClient(member, new PeeringOptions(), MessageBudgets.Unbounded);
+        Action<ClientConnection> carry = lane =>
+            new ClientConnectionDriver(lane, member, options, _watch) { StartThread = StartThread }.Start();
+        return new Peer(member, options, carry, bulk, observer: null, onDisposed: static _ => { });
+    }
+
+    private void StartThread(Action run, Action<Exception> onFault)
+    {
+        if (!_hasThreads) throw new IOException("There is no other thread.");
+        ConnectionThread.Start(run, onFault);
+    }
+
+    private async Task AskTheNextLaneAsync()
+    {
+        Task<PeerReply> asked = AskAsync();
+        using RawLane owner = await RawLane.AcceptAsync(_owner);
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await asked.WaitAsync(Long, Token);
+    }
+
+    private Task<PeerReply> AskAsync() =>
+        _lane.SendAsync(PeerRequests.Set("k"u8, [1]), Long, Token).AsTask();
+}

@@ -1,0 +1,194 @@
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Cluster;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Diagnostics;
+
+/// <summary>What a node logs of its members.</summary>
+public sealed class NodeLogTests
+{
+    private const string Unanswered =
+        "calls to other members failed or timed out. Check those members and the network.";
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Link_ThatGoesDownAndComesBack_IsLoggedOnceEach()
+    {
+        var log = new RecordedLog();
+        await using var cluster = new TestCluster { LoggerFactory = log };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        PinyonNode node = cluster.Start("a", members);
+        CacheKey key = TestCluster.KeysOf(node, "b").First();
+
+        await node.GetGroup("default").GetAsync(key, Token);
+        await node.GetGroup("default").GetAsync(key, Token);
+        cluster.Start("b", members);
+        (await node.View.FindLink("b")!.AnswersNowAsync()).ShouldBeTrue();
+        await node.GetGroup("default").GetAsync(key, Token);
+
+        log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
+        log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 ")
+            && text.EndsWith(". A fallback node serves its keys until it returns."));
+    }
+
+    [Fact]
+    public async Task Members_ThatChange_AreLogged()
+    {
+        var log = new RecordedLog();
+        Member[] both = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        var membership = new MutableMembership(both);
+        var transport = new InProcessTransport(TimeProvider.System);
+        await using var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = "a",
+            Membership = membership,
+            Transport = transport,
+            MemoryBytes = 16 << 20,
+            LoggerFactory = log,
+        });
+
+        membership.Set([both[0], both[1] with { State = MemberState.Suspect }]);
+        await node.Views.RefreshAsync();
+        membership.Set([both[0], TestCluster.MemberNamed("c")]);
+        string came = await log.WaitForAsync("1 MembersJoined", Token);
+        string left = await log.WaitForAsync("8 MembersLeft", Token);
+
+        came.ShouldContain("Slot owners: 2, ring checksum ");
+        came.ShouldStartWith("Members joined: c. ", customMessage: "and not the suspect");
+        left.ShouldStartWith("Members left or failed: b. ");
+    }
+
+    [Theory]
+    [InlineData(0)]   // this node stops owning slots, as after a join with UseCluster
+    [InlineData(1)]
+    public async Task Members_ThatRestartOrOwnNothing_AreNotGone(int weight)
+    {
+        var log = new RecordedLog();
+        Member other = TestCluster.MemberNamed("b") with { RunId = 1 };
+        var membership = new MutableMembership([TestCluster.MemberNamed("a"), other, TestCluster.MemberNamed("c")]);
+        await using var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = "a",
+            Membership = membership,
+            Transport = new InProcessTransport(TimeProvider.System),
+            MemoryBytes = 16 << 20,
+            LoggerFactory = log,
+        });
+
+        membership.Set([new Member("a", "a.test:7946", weight), other with { RunId = 2 }]);
+
+        (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Members joined: b. ");
+        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Members left or failed: c. ");
+    }
+
+    [Fact]
+    public async Task Group_ThatTheOwnerLacks_IsLoggedOnceAMinute()
+    {
+        var log = new RecordedLog();
+        List<GroupOptions> groups = [new() { Name = "users" }];
+        await using var cluster = new TestCluster { LoggerFactory = log, Groups = groups };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        CacheGroup users = cluster.Start("a", members).GetGroup("users");
+        groups[0] = new GroupOptions { Name = "default" };
+        cluster.Start("b", members);
+        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First();
+
+        for (int second = 0; second < 62; second++)
+        {
+            await Should.ThrowAsync<CacheException>(async () => await users.GetAsync(key, Token));
+            PassASecond(cluster);
+        }
+
+        log.Texts.Count(text => text.Contains("not configured on this node, most recently for 'users'.")).ShouldBe(2);
+    }
+
+    [Fact]
+    public async Task Trouble_OfASecond_IsLoggedInTheNext()
+    {
+        var log = new RecordedLog();
+        await using var cluster = new TestCluster { LoggerFactory = log };
+        PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")]);
+        CacheKey key = TestCluster.KeysOf(node, "b").First();
+        await node.GetGroup("default").GetAsync(key, Token);
+
+        for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
+
+        log.Texts.Count(text => text == $"1 {Unanswered}").ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Trouble_OfEverySecond_IsLoggedOnceAMinuteWithACount()
+    {
+        var log = new RecordedLog();
+        await using var cluster = new TestCluster { LoggerFactory = log };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        PinyonNode node = cluster.Start("a", members);
+        cluster.Start("b", members);
+        cluster.Transport.BeforeDelivery = (_, _) => throw new IOException("no answer");
+        CacheKey key = TestCluster.KeysOf(node, "b").First();
+
+        for (int second = 0; second < 62; second++)
+        {
+            await Should.ThrowAsync<CacheException>(async () => await node.GetGroup("default").GetAsync(key, Token));
+            PassASecond(cluster);
+        }
+
+        log.Texts.Where(text => text.EndsWith(Unanswered, StringComparison.Ordinal))
+            .ShouldBe([$"1 {Unanswered}", $"60 {Unanswered}"]);
+    }
+
+    [Theory]
+    [InlineData("a", "b")]   // the one whose calls are answered
+    [InlineData("b", "a")]   // the one that is called
+    public async Task Members_WithOtherListsForMoreThan10Seconds_AreLoggedAndKnown(string name, string other)
+    {
+        var log = new RecordedLog();
+        await using var cluster = new TestCluster { LoggerFactory = log };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), TestCluster.MemberNamed("c")];
+        PinyonNode node = cluster.Start(name, name == "a" ? members[..2] : members);
+        cluster.Start(other, other == "a" ? members[..2] : members);
+        CacheGroup asking = cluster["a"].GetGroup("default");
+        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].GetOwner(key).Name == "b");
+
+        for (int second = 0; second < 9; second++) await AskAsync();
+        node.HasRingMismatch.ShouldBeFalse();
+        log.Events.ShouldNotContain("10 RingMismatch");
+        for (int second = 0; second < 5; second++) await AskAsync();
+        node.HasRingMismatch.ShouldBeTrue();
+        log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
+        for (int second = 0; second < 12; second++) PassASecond(cluster);
+        node.HasRingMismatch.ShouldBeFalse();
+
+        async Task AskAsync()
+        {
+            await asking.GetIfPresentAsync(key, Token);
+            PassASecond(cluster);
+        }
+    }
+
+    [Fact]
+    public void OtherRings_SeenAtEachOfManyChanges_AreNoLastingDisagreement()
+    {
+        var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
+
+        for (uint change = 1; change < 10; change++) disagreement.Record(change, sawMismatch: true, now: change * 4_000);
+
+        disagreement.IsPersistent.ShouldBeFalse();
+    }
+
+    [Fact]
+    public void OtherRings_SeenBrieflyEveryFewSeconds_AreNoLastingDisagreement()
+    {
+        var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
+
+        for (int second = 1; second <= 20; second++) disagreement.Record(1, sawMismatch: second % 6 == 0, second * 1_000);
+
+        disagreement.IsPersistent.ShouldBeFalse();
+    }
+
+    private static void PassASecond(TestCluster cluster)
+    {
+        for (int tick = 0; tick < 10; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
+    }
+}

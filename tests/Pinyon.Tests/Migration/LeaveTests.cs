@@ -1,0 +1,71 @@
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>A leave does not end while the node has, or may still get, what no other member has (P5).</summary>
+public sealed class LeaveTests
+{
+    [Fact]
+    public void Leave_WhileItAwaitsTheSlotsOfASilentOwner_BringsItsReplicas() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.SetAsync('a', key, "kept");
+            cluster.SetLinks("a", "bc", InProcessLinkState.Silent);
+            await cluster.ChangeAsync("bc");
+
+            await cluster['b'].LeaveAsync();
+            await cluster.StopAsync('b');
+            await cluster.ChangeAsync("c");
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Leave_OfAnEmptyNode_WaitsForAMemberThatIsBackInAMoment() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.CutOffAsync('a', "b");
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
+
+            await cluster['a'].LeaveAsync();
+
+            cluster['a'].View.ServedSlots.Count.ShouldBe(0, "it would accept writes until it ends");
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost(bool isNewInstance) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            await cluster['a'].PingAsync("b");
+            if (isNewInstance) cluster.Renew('b');
+            cluster.Set("ab");
+            await cluster.PassAsync(10);
+            await cluster.CutOffAsync('a', "b");
+            Task leave = cluster['a'].LeaveAsync();
+            await cluster.PassAsync(3_000);
+
+            await cluster.SetAsync('a', key, "late");
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
+            await leave;
+            await cluster.StopAsync('a');
+
+            (await cluster.GetAsync('b', key)).ShouldBe("late");
+        });
+
+    [Fact]
+    public void Leave_OfAnEmptyNode_WaitsOnlyASecondForAMemberThatNeverAnswered() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.CutOffAsync('a', "b");
+
+            Task leave = cluster['a'].LeaveAsync();
+            await cluster.PassAsync(1_100);
+
+            leave.IsCompletedSuccessfully.ShouldBeTrue();
+        });
+}

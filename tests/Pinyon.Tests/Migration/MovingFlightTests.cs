@@ -1,0 +1,102 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+using Pinyon.Tests.Loading;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Loads of a slot whose owner changes (R3): their waiters get an answer, and later callers another load.
+/// </summary>
+public sealed class MovingFlightTests
+{
+    private readonly ScriptedLoader _loader = new();
+
+    public MovingFlightTests() => _loader.Hold();
+
+    [Fact]
+    public void Flight_OfASlotThatMoves_GoesOnWhereItIsAndWhatItBringsGoesAlong() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+        cluster.Start("d", "abcd");
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+        {
+            if (request.Operation is PeerOperation.Replicate) await cluster.PassAsync(200);
+        };
+        Task<CacheEntry?> early = cluster.On('b').GetAsync(key).AsTask();
+        await CalledAsync(cluster, 1);
+        CacheKey other = ChangingCluster.KeysOf(("abc", 'a'), ("abcd", 'd')).Last();
+        await cluster.On('b').SetAsync(other, new CacheValue(new byte[1]));
+        await cluster.ChangeAsync("abcd");
+        await cluster.PassAsync(100);
+        Task<CacheEntry?> late = cluster.On('b').GetAsync(key).AsTask();
+        await cluster.PassAsync(1);
+
+        _loader.Release(ScriptedLoader.Text("only"));
+
+        ChangingCluster.TextOf(await early).ShouldBe("only");
+        ChangingCluster.TextOf(await late).ShouldBe("only");
+        await cluster.PassAsync(5000);
+        cluster.KeptAt('d', key).ShouldBe("only");
+        _loader.Calls.Count.ShouldBe(1);
+    });
+
+    [Fact]
+    public void Flight_BegunBeforeTheSlotWasGained_IsJoinedByNobodyAndNotKept() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+        (await LoadFinallyAsync(cluster, 'b', key)).Results[0].Status.ShouldBe(PeerStatus.Moved);
+        await cluster.PassAsync(1000);   // no news has come
+        Task<PeerReply> redirected = LoadFinallyAsync(cluster, 'b', key);
+        await CalledAsync(cluster, 1);
+        await cluster.SetAsync('a', key, "written");
+        await cluster.ChangeAsync("bc");
+
+        Task<CacheEntry?> get = cluster.On('c').GetAsync(key).AsTask();
+        await cluster.PassAsync(1000);
+        _loader.Release(ScriptedLoader.Text("old"));
+
+        (await redirected).Results[0].Value.ToArray().ShouldBe("old"u8.ToArray());
+        ChangingCluster.TextOf(await get).ShouldBe("written");
+        cluster.KeptAt('b', key).ShouldBe("written");
+    });
+
+    [Fact]
+    public void Flights_OfSlotsThatStay_GoOn() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'));
+        cluster.Start("d", "abcd");
+        Task<CacheEntry?> early = cluster.On('b').GetAsync(key).AsTask();
+        await CalledAsync(cluster, 1);
+        await cluster.ChangeAsync("abcd");
+        Task<CacheEntry?> late = cluster.On('d').GetAsync(key).AsTask();
+        await cluster.PassAsync(1);
+
+        _loader.Release(ScriptedLoader.Text("only"));
+
+        ChangingCluster.TextOf(await early).ShouldBe("only");
+        ChangingCluster.TextOf(await late).ShouldBe("only");
+        _loader.Calls.Count.ShouldBe(1);
+    });
+
+    private void Run(string names, Func<ChangingCluster, Task> test) => ChangingCluster.Run(
+        names,
+        ChangingCluster.Group().With(group =>
+        {
+            group.Loader = _loader.LoadAsync;
+            group.LoadScheduler = new ImmediateScheduler();
+        }),
+        test);
+
+    private async Task CalledAsync(ChangingCluster cluster, int times)
+    {
+        while (_loader.Calls.Count < times) await cluster.PassAsync(1);
+    }
+
+    private static Task<PeerReply> LoadFinallyAsync(ChangingCluster cluster, char node, CacheKey key)
+    {
+        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0, WaitMilliseconds: 2000);
+        return cluster[node].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Load, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]),
+            TestContext.Current.CancellationToken).AsTask();
+    }
+}

@@ -1,0 +1,187 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Replicas that miss a write, or get it late, while the slot's owner changes (R9).</summary>
+public sealed class MovingReplicaTests
+{
+    private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
+
+    /// <summary>In abc it is a's, and b keeps it too; in bc it is b's.</summary>
+    private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+
+    private static readonly Member A = TestCluster.MemberNamed("a");
+    private static readonly Member B = TestCluster.MemberNamed("b");
+    private static readonly Member C = TestCluster.MemberNamed("c");
+
+    [Fact]
+    public void Write_ThatArrivesAfterItsSenderHasGivenTheSlotAway_DoesNotReplaceWhatTheNewOwnerWrote() =>
+        RunWithAHeldReplicate(async (cluster, release) =>
+        {
+            await cluster.SetAsync('c', Key, "new");
+
+            release();
+            await cluster.PassAsync(5000);
+
+            (await cluster.GetAsync('c', Key)).ShouldBe("new");
+            cluster.KeptAt('b', Key).ShouldBe("new");
+        });
+
+    [Fact]
+    public void Write_ThatArrivesWhenItsSenderOwnsTheSlotAgain_IsKeptAsThere() =>
+        RunWithAHeldReplicate(async (cluster, release) =>
+        {
+            await cluster.ChangeAsync("abc");
+
+            release();
+            await cluster.PassAsync(5000);
+
+            cluster.KeptAt('b', Key).ShouldBe("old");
+            cluster.KeptAt('a', Key).ShouldBe("old");
+        });
+
+    [Fact]
+    public void Replica_ThatMissedAWrite_HasItWhenItCanBeReachedAgain() => RunWithAMissedWrite(async cluster =>
+    {
+        cluster.KeptAt('b', Key).ShouldBe("one");
+
+        await ReachAgainAsync(cluster);
+
+        cluster.KeptAt('b', Key).ShouldBe("two");
+    });
+
+    [Fact]
+    public void Replica_ThatMissedAWriteAndOwnsTheSlotNow_HasItWhenItCanBeReachedAgain() =>
+        RunWithAMissedWrite(async cluster =>
+        {
+            await cluster.ChangeAsync("bc");
+            await cluster.PassAsync(5000);
+            (await cluster.GetAsync('c', Key)).ShouldBe("one", "a cannot tell b what it missed");
+
+            await ReachAgainAsync(cluster);
+
+            (await cluster.GetAsync('c', Key)).ShouldBe("two");
+        });
+
+    [Fact]
+    public void Replica_ThatMissedAWriteAndWroteAsOwner_KeepsWhatItWrote() => RunWithAMissedWrite(async cluster =>
+    {
+        await cluster.ChangeAsync("bc");
+        await cluster.SetAsync('c', Key, "three");
+
+        await ReachAgainAsync(cluster);
+
+        (await cluster.GetAsync('c', Key)).ShouldBe("three");
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Replica_ThatMissedARemovalAndTheLoadAfterIt_HasWhatWasLoadedAsTheNextOwner(bool isClear) =>
+        RunWithAMissedWrite(
+            async cluster =>
+            {
+                if (isClear) await ClearInVainAsync(cluster);
+                else await cluster.On('a').RemoveAsync(Key);
+                ChangingCluster.TextOf(await cluster.On('a').GetAsync(Key)).ShouldBe("loaded");
+                await cluster.PassAsync(5000);
+                await cluster.ChangeAsync("bc");
+
+                await ReachAgainAsync(cluster);
+
+                (await cluster.GetAsync('c', Key)).ShouldBe("loaded");
+            },
+            Kept.With(group =>
+            {
+                group.Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("loaded"u8.ToArray()));
+                group.LoadScheduler = new ImmediateScheduler();
+            }));
+
+    [Fact]
+    public void Replica_OfANextOwnerThatLearnsWhatItMissed_LearnsItFromThatOwner() => RunWithAMissedWrite(
+        async cluster =>
+        {
+            cluster.Transport.SetLink(A, C, InProcessLinkState.Silent);
+            await cluster.SetAsync('a', Key, "three");
+            await cluster.ChangeAsync("bc");
+            await ReachAgainAsync(cluster);
+
+            cluster.KeptAt('c', Key).ShouldBe("three", "b was told by a, and c by b");
+        },
+        ChangingCluster.Group(replicas: 2));
+
+    [Fact]
+    public void Write_AtAnOwnerThatHasYetToSeeTheChange_IsKeptByTheNextOwner() =>
+        ChangingCluster.Run("abc", Kept, async cluster =>
+        {
+            cluster.SetAt('b', "bc");
+            cluster.SetAt('c', "bc");
+            await cluster.PassAsync(1);
+            await cluster.SetAsync('a', Key, "kept");
+
+            cluster.SetAt('a', "bc");
+            await cluster.PassAsync(1000);
+
+            cluster.On('a').Statistics.Replicas.Skipped.ShouldBe(0);
+            (await cluster.GetAsync('c', Key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Write_AtANewOwnerWhoseReplicaHasYetToSeeTheChange_IsKeptThereAfterwards() =>
+        ChangingCluster.Run("abc", Kept, async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+            cluster.Start("d", "abcd");
+            Task write = cluster.SetAsync('d', key, "kept");
+            await cluster.PassAsync(50);
+            foreach (char node in "abc") cluster.SetAt(node, "abcd");
+            await write;
+
+            await cluster.ChangeAsync("abc");
+
+            (await cluster.GetAsync('b', key)).ShouldBe("kept");
+        });
+
+    /// <summary>Runs a test in which b still has the value "one", and has missed what a wrote since.</summary>
+    private static void RunWithAMissedWrite(Func<ChangingCluster, Task> test, GroupOptions? group = null) =>
+        ChangingCluster.Run("abc", group ?? Kept, async cluster =>
+        {
+            await cluster.SetAsync('c', Key, "one");
+            cluster.Transport.SetLink(A, B, InProcessLinkState.Silent);
+            await cluster.SetAsync('c', Key, "two");
+            await test(cluster);
+        });
+
+    private static async Task ClearInVainAsync(ChangingCluster cluster)
+    {
+        Task clear = cluster.On('a').ClearAsync().AsTask();
+        while (!clear.IsCompleted) await cluster.PassAsync(100);
+        clear.Exception.ShouldNotBeNull().Message.ShouldContain("The operation failed on b");
+    }
+
+    /// <summary>Lets b learn what it has missed.</summary>
+    private static Task ReachAgainAsync(ChangingCluster cluster)
+    {
+        cluster.Transport.SetLink(A, B, InProcessLinkState.Up);
+        return cluster.PassAsync(5000);
+    }
+
+    /// <summary>Runs a test in which b owns the slot, and what a has sent it before is still under way. The clock of a
+    /// is ahead.</summary>
+    private static void RunWithAHeldReplicate(Func<ChangingCluster, Action, Task> test) => ChangingCluster.Run(
+        "abc",
+        Kept,
+        async cluster =>
+        {
+            var gate = new TaskCompletionSource();
+            cluster.Transport.BeforeDelivery = (to, request) => new ValueTask(
+                request.Operation is PeerOperation.Replicate && to == B ? gate.Task : Task.CompletedTask);
+            await cluster.SetAsync('a', Key, "old");
+            await cluster.ChangeAsync("bc");
+            await test(cluster, gate.SetResult);
+        },
+        ahead: name => name == "a" ? TimeSpan.FromSeconds(30) : TimeSpan.Zero);
+}

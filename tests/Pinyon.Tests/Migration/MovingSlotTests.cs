@@ -1,0 +1,175 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Writes, entries and copies of a slot whose owner changes: nothing is stale afterwards.</summary>
+public sealed class MovingSlotTests
+{
+    private static readonly GroupOptions Hot = ChangingCluster.Group(hotReads: 0);
+    private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
+
+    /// <summary>In abc it is a's, in abcd it is d's.</summary>
+    private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+
+    [Fact]
+    public void Write_ThatWaitsWhileItsSlotMoves_LandsOnceAtTheNewOwner() =>
+        ChangingCluster.Run("abc", Hot, async cluster =>
+        {
+            cluster.Start("d", "abcd");
+            await cluster.SetAsync('a', Key, "old");
+            await cluster.GetAsync('b', Key);
+            await cluster.GetAsync('b', Key);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
+            Task write = cluster.SetAsync('a', Key, "new");
+            cluster.Set("abcd");
+            await cluster.PassAsync(500);
+
+            (write.IsCompleted, cluster['d'].View.IsServing(Key.Slot)).ShouldBe((false, false));
+            await write;
+
+            cluster.KeptAt('d', Key).ShouldBe("new");
+            await cluster.PassAsync(5000);
+            cluster.KeptAt('a', Key).ShouldBeNull();
+        });
+
+    [Fact]
+    public void Slot_WithAWriteUnderWay_IsGivenAwayWhenTheWriteIsOver() =>
+        ChangingCluster.Run("abc", Kept, async cluster =>
+        {
+            cluster.Start("d", "abcd");
+            var replicated = new TaskCompletionSource();
+            cluster.Transport.BeforeReply = (to, request) => new ValueTask(
+                request.Operation is PeerOperation.Replicate && to.Name != "d" ? replicated.Task : Task.CompletedTask);
+            Task write = cluster.SetAsync('a', Key, "old");
+            cluster.KeptAt('a', Key).ShouldBe("old", "applied");
+            cluster.Set("abcd");
+            await cluster.PassAsync(500);
+
+            (write.IsCompleted, cluster['d'].View.IsServing(Key.Slot)).ShouldBe((false, false));
+            replicated.SetResult();
+            await write;
+            await cluster.PassAsync(500);
+
+            cluster['d'].View.IsServing(Key.Slot).ShouldBeTrue();
+        });
+
+    [Fact]
+    public void Write_InPlaceOfALostOwner_StaysWhenThatMemberLeavesTheList() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+            cluster.Transport.SetLink(TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
+            await cluster.SetAsync('c', key, "new");
+
+            await cluster.ChangeAsync("bc");
+
+            (await cluster.GetAsync('c', key)).ShouldBe("new");
+        });
+
+    [Fact]
+    public void Writes_RedirectedHere_DoNotHoldUpAChange() => ChangingCluster.Run("abc", Kept, async cluster =>
+    {
+        // Two members that each take the other for the owner: there is always one such write under way.
+        cluster.Start("d", "abcd");
+        cluster.Transport.BeforeReply = async (_, request) =>
+        {
+            if (request.Operation is PeerOperation.Replicate) await cluster.PassAsync(500);
+        };
+        using var end = new CancellationTokenSource();
+        Task[] writers = [.. Enumerable.Range(0, 3).Select(async i =>
+        {
+            await cluster.PassAsync(150 * i);
+            while (!end.IsCancellationRequested) await RedirectAsync(cluster, 'a');
+        })];
+        await cluster.PassAsync(1000);
+
+        cluster.Set("abcd");
+        await cluster.PassAsync(600);
+
+        cluster['a'].Views.IsChanging.ShouldBeFalse();
+        await end.CancelAsync();
+        await Task.WhenAll(writers);
+    });
+
+    [Fact]
+    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() => ChangingCluster.Run("abc", Kept, async cluster =>
+    {
+        cluster.Start("d", "abcd");
+        await cluster.ChangeAsync("abcd");
+        await cluster.SetAsync('b', Key, "kept");
+
+        await cluster.ChangeAsync("abc");
+
+        (await cluster.GetAsync('b', Key)).ShouldBe("kept");
+    });
+
+    [Fact]
+    public void Copies_OfASlotThatWentAwayAndCameBack_EndWithinALease() =>
+        ChangingCluster.Run("abc", Hot, async cluster =>
+        {
+            cluster.Start("d", "abcd");
+            await cluster.SetAsync('a', Key, "old");
+            await cluster.GetAsync('b', Key);
+            await cluster.GetAsync('b', Key);
+            await cluster.ChangeAsync("abcd");
+            await cluster.SetAsync('c', Key, "new");
+            await cluster.ChangeAsync("abc");
+            string?[] seen = new string?[30];
+
+            for (int i = 0; i < seen.Length; i++)
+            {
+                seen[i] = await cluster.GetAsync('b', Key);
+                await cluster.PassAsync(100);
+            }
+
+            seen[10..].ShouldAllBe(value => value == "new", "a second after the change");
+        });
+
+    [Fact]
+    public void Copies_AfterAChange_AreGrantedAndRevokedByTheNewOwner() =>
+        ChangingCluster.Run("abc", Hot, async cluster =>
+        {
+            cluster.Start("d", "abcd");
+            await cluster.ChangeAsync("abcd");
+            await cluster.PassAsync(1000);
+            await cluster.SetAsync('a', Key, "one");
+            await cluster.GetAsync('b', Key);
+            await cluster.GetAsync('b', Key);
+            int calls = cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get);
+            (await cluster.GetAsync('b', Key)).ShouldBe("one");
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get).ShouldBe(calls, "from a copy");
+
+            await cluster.SetAsync('c', Key, "two");
+
+            (await cluster.GetAsync('b', Key)).ShouldBe("two");
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Invalidate).ShouldBe(1);
+        });
+
+    [Fact]
+    public void Write_OfAKeyThatADepartedMemberHolds_WaitsForItsLease() =>
+        ChangingCluster.Run("abcd", Hot, async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abcd", 'a'), ("abc", 'a'));
+            await cluster.SetAsync('a', key, "old");
+            await cluster.GetAsync('d', key);
+            await cluster.GetAsync('d', key);
+            foreach (char node in "abc") cluster.SetAt(node, "abc");
+            await cluster.PassAsync(1);
+
+            await cluster.SetAsync('b', key, "new");
+
+            (await cluster.GetAsync('d', key)).ShouldBe("new", "d believes still that it is a member");
+            cluster['a'].Statistics.LeaseWaits.ShouldBe(1);
+        });
+
+    private static async Task RedirectAsync(ChangingCluster cluster, char node)
+    {
+        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
+        await cluster[node].Handler.HandleAsync(
+            new PeerRequest(
+                PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(Key, "x"u8.ToArray())]),
+            TestContext.Current.CancellationToken);
+    }
+}

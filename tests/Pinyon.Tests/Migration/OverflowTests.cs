@@ -1,0 +1,185 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Entries move although tombstones or a backlog have had no room (R6, R8).</summary>
+public sealed class OverflowTests
+{
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void JoinAndLeave_AfterTombstonesWentEarly_LoseNothing(int replicas) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(replicas), async cluster =>
+        {
+            CacheKey[] keys = [.. Enumerable.Range(0, 1000).Select(i => new CacheKey($"key-{i}"))];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "old");
+            await FloodAsync(cluster, 'a');
+            cluster.Start("b", "ab");
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(10_000);
+
+            await cluster['b'].LeaveAsync(CancellationToken.None);
+            await cluster.StopAsync('b');
+            await cluster.ChangeAsync("a");
+
+            foreach (CacheKey key in keys) (await cluster.GetAsync('a', key)).ShouldBe("old", $"{key}");
+        });
+
+    [Fact]
+    public void Write_OfAStandIn_ReplacesAnEntryBelowTheOwnersFloor() => RunCut(async (cluster, key) =>
+    {
+        await cluster.SetAsync('a', key, "instead");
+        await cluster.PassAsync(10);
+        await FloodAsync(cluster, 'b', key);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBe("instead");
+    });
+
+    [Fact]
+    public void Write_OfAStandIn_StaysRemovedWhenTheOwnersTombstoneWentEarly() => RunCut(async (cluster, key) =>
+    {
+        await OverflowBacklogAsync(cluster, key);
+        await cluster.SetAsync('a', key, "instead");
+        await cluster.PassAsync(10);
+        await cluster.On('b').RemoveAsync(key);
+        await FloodAsync(cluster, 'b', key);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData("instead")]
+    [InlineData(null)]
+    public void Writes_OfAStandIn_BeyondItsBacklog_ReachTheOwner(string? value) => RunCut(async (cluster, key) =>
+    {
+        await OverflowBacklogAsync(cluster, key);
+        if (value is null) await cluster.On('a').RemoveAsync(key);
+        else await cluster.SetAsync('a', key, value);
+        await cluster.PassAsync(10_000);
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', key)).ShouldBe(value);
+        cluster['a'].View.Links[0].Hints.ResyncGeneration.ShouldBePositive();
+    });
+
+    [Fact]
+    public void Writes_BeyondTheBacklog_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
+            await cluster.CutOffAsync('a', "bc");
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.SetAsync('a', key, "instead");
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
+            await cluster.PassAsync(5_000);
+
+            await cluster.StopAsync('b');
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(20_000);
+
+            (await cluster.GetAsync('c', key)).ShouldBe("instead");
+        });
+
+    [Fact]
+    public void Load_OfAStandInBeyondItsBacklog_DoesNotRemoveTheOwnersWrite()
+    {
+        var brief = TimeSpan.FromSeconds(30);
+        GroupOptions group = ChangingCluster.Group().With(group =>
+        {
+            group.Loader = (_, _, _) => new(LoadResult.Found("loaded"u8.ToArray()) with { TimeToLive = brief });
+            group.LoadScheduler = new ImmediateScheduler();
+        });
+        RunCut(group: group, test: async (cluster, key) =>
+        {
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.On('a').GetAsync(key);
+            cluster.Transport.BeforeDelivery = (_, request) =>
+                request.Items.Any(item => item.Key == key) ? Refuse(request) : default;
+            await HealAsync(cluster);
+            await cluster.PassAsync(20_000);   // the load expires while it is on its way
+
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(20_000);
+
+            cluster.KeptAt('b', key).ShouldBe("old");
+        });
+    }
+
+    [Fact]
+    public void StandIn_BeyondItsBacklog_BringsNoOldReplicaBack() => RunCut(replicas: 1, test: async (cluster, key) =>
+    {
+        await cluster.On('b').RemoveAsync(key);
+        await cluster.PassAsync(11 * 60_000);
+        await OverflowBacklogAsync(cluster, key);
+
+        cluster.Transport.BeforeDelivery = (to, request) => to.Name is "a" ? Refuse(request) : default;
+        await HealAsync(cluster);
+
+        cluster['a'].View.Links[0].Hints.IsCaughtUp.ShouldBeTrue();
+        cluster.KeptAt('b', key).ShouldBeNull();
+    });
+
+    [Fact]
+    public void Replica_ThatMissesTooMuchWhileItAnswersPings_GetsEverything() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = KeyOfB();
+            foreach (char name in "ab") await cluster[name].JoinAsync();
+            await cluster.PassAsync(10_000);
+            cluster.Transport.BeforeDelivery = (_, request) => Refuse(request);
+            await OverflowBacklogAsync(cluster, key);
+            await cluster.SetAsync('b', key, "last");
+
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(20_000);
+
+            cluster.KeptAt('a', key).ShouldBe("last");
+        });
+
+    private static ValueTask Refuse(PeerRequest request) => request.Operation is PeerOperation.Replicate
+        ? throw new PeerException(PeerFailure.Busy, "It has no room.")
+        : default;
+
+    private static CacheKey KeyOfB() => $"{{{ChangingCluster.KeyOf(("ab", 'b'))}}} and all that begin so share a slot";
+
+    /// <summary>Removes more keys than the node has room for tombstones; all in the slot of one key, if it is given.
+    /// </summary>
+    private static async Task FloodAsync(ChangingCluster cluster, char name, CacheKey? beside = null)
+    {
+        for (int i = 0; i < 20_000; i++) await cluster.On(name).RemoveAsync($"{beside}gone-{i}");
+        cluster.On(name).Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
+    }
+
+    /// <summary>Fills it with ever shorter keys, until no further one fits.</summary>
+    private static async Task OverflowBacklogAsync(ChangingCluster cluster, CacheKey beside)
+    {
+        foreach (int length in (int[])[60_000, 1000, 0])
+        {
+            for (int i = 0; i < 150; i++) await cluster.SetAsync('a', $"{beside}{i}".PadRight(length), "");
+        }
+    }
+
+    private static Task HealAsync(ChangingCluster cluster)
+    {
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+        return cluster.PassAsync(20_000);
+    }
+
+    private static void RunCut(
+        Func<ChangingCluster, CacheKey, Task> test, int replicas = 0, GroupOptions? group = null) =>
+        ChangingCluster.Run("ab", group ?? ChangingCluster.Group(replicas), async cluster =>
+        {
+            CacheKey key = KeyOfB();
+            await cluster.SetAsync('a', key, "old");
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
+            await cluster['a'].PingAsync("b", CancellationToken.None);
+            await test(cluster, key);
+        });
+}

@@ -1,0 +1,358 @@
+using Pinyon.Cluster;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>What is kept twice survives the loss of one member after the other, if there is time in between (R9).
+/// </summary>
+public sealed class ReplicaRecoveryTests
+{
+    private const int Count = 1_000;
+
+    private static readonly string[] Orders = ["abcab", "cbacb"];
+
+    [Fact]
+    public void TwoOfThreeThatKeepAnEntry_KilledAndBackBeforeTheThirdHasNoticed_LoseNothing() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+            await cluster.SetAsync('a', key, "kept");
+            await cluster.StopAsync('a');
+            await cluster.StopAsync('b');
+
+            cluster.Start("a", "abc");
+            cluster.Start("b", "abc");
+            await cluster.PassAsync(5_000);
+
+            foreach (char name in "abc") cluster.KeptAt(name, key).ShouldBe("kept");
+        });
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void Node_KilledJustAfterItGotItsSlots_LosesNothing(bool isNoticed, bool anotherJoins) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'), ("abcd", 'c'), ("abd", 'd'));
+            await cluster.SetAsync('a', key, "kept");
+            cluster.Start("c", "abc");
+            cluster.Set("abc");
+            await cluster.PassAsync(500);
+            cluster.ShouldBeSettled("abc");
+            await cluster.StopAsync('c');
+            if (isNoticed) await cluster['a'].PingAsync("c");
+
+            if (anotherJoins)
+            {
+                cluster.Start("d", "abcd");
+                cluster.Set("abcd");
+                await cluster.PassAsync(5_000);
+            }
+
+            await cluster.ChangeAsync(anotherJoins ? "abd" : "ab");
+            await cluster.PassAsync(5_000);
+
+            (await cluster.GetAsync('b', key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_BringsItsEntriesThere() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("abcd", 'c'), ("ab", 'a'), ("abd", 'd'));
+        await cluster.SetAsync('a', key, "kept");
+        await cluster.StopAsync('c');
+        await cluster['a'].PingAsync("c");
+        cluster.Transport.BeforeDelivery = async (_, _) => await cluster.PassAsync(20);
+
+        await cluster.ChangeAsync("ab");
+        cluster.Start("d", "abcd");
+        foreach (char name in "ab") cluster.SetAt(name, "abd");
+        await cluster.PassAsync(4_000);
+        await cluster.ChangeAsync("abd");
+        await cluster.PassAsync(10_000);
+
+        (await cluster.GetAsync('b', key)).ShouldBe("kept");
+    });
+
+    [Fact]
+    public void Write_SentLateByAMemberThatHasDroppedIt_DoesNotRemoveItself() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+        await cluster.SetAsync('a', key, "kept");
+        var write = new ReplicaWrite(key, (await cluster.On('a').GetIfPresentAsync(key))!.Value.Version) { IsFallbackWrite = true };
+
+        await cluster['c'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Replicas.Sender
+            .SendHintsAsync(cluster['c'].View.FindLink("a")!, [write]);
+
+        (await cluster.GetAsync('a', key)).ShouldBe("kept");
+    });
+
+    [Fact]
+    public void Owner_ThatOnlyTheSourceOfMembersSuspects_IsKnownToBeLost() => Run("ab", async cluster =>
+    {
+        Member suspect = cluster['b'].Self with { State = MemberState.Suspect };
+        await cluster.StopAsync('b');
+
+        ((MutableMembership)cluster['a'].Views.Membership).Set([cluster['a'].Self, suspect]);
+        await cluster.PassAsync(100);
+
+        cluster['a'].Statistics.LinksDown.ShouldBe(1);
+    });
+
+    [Fact]
+    public void Nodes_KilledOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
+    {
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        foreach (char name in Orders[0])
+        {
+            await cluster.StopAsync(name);
+            string others = "abc".Replace($"{name}", "");
+            await WriteAsync(cluster, others, written);
+            await ShouldHaveAsync(cluster, others, written);
+            cluster.Start($"{name}", "abc");
+            for (int i = 0; i < 10; i++)
+            {
+                await ShouldHaveAsync(cluster, others, written);
+                await cluster.PassAsync(500);
+            }
+
+            await ShouldHaveAsync(cluster, "abc", written);
+        }
+    });
+
+    // With gossip, a member that starts again is another one by its instance, and may ask before the others know it.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(3)]
+    [InlineData(10)]
+    [InlineData(100)]
+    [InlineData(3_000)]
+    public void Node_KilledAndStartedAsANewMember_GetsEverythingBack(int unknown) => Run("abc", async cluster =>
+    {
+        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        await cluster.StopAsync('c');
+        await WriteAsync(cluster, "ab", written);
+        cluster.Renew('c');
+        cluster.Start("c", "abc");
+        await cluster.PassAsync(unknown);
+        cluster.SetAt('a', "abc");
+        cluster.SetAt('b', "abc");
+
+        await cluster.PassAsync(5_000);
+        await ShouldHaveAsync(cluster, "abc", written);
+    });
+
+    // The others may learn of a new member later than it asks them for its slots.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(10)]
+    [InlineData(100)]
+    [InlineData(3_000)]
+    public void Node_ThatJoinsWhileAKilledOneIsStillAMember_GetsWhatItHad(int unknown) => Run("abc", async cluster =>
+    {
+        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        await cluster.StopAsync('a');
+        await WriteAsync(cluster, "bc", written);
+        cluster.Start("d", "abcd");
+        await cluster.PassAsync(unknown);
+        cluster.SetAt('b', "abcd");
+        cluster.SetAt('c', "abcd");
+
+        await cluster.PassAsync(5_000);
+        await ShouldHaveAsync(cluster, "bcd", written);
+    });
+
+    [Fact]
+    public void Node_KilledAgainWhenItHadJustGotItsSlots_GetsEverythingBack() => Run("abc", async cluster =>
+    {
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        for (int i = 0; i < 3; i++)
+        {
+            await cluster.StopAsync('c');
+            await WriteAsync(cluster, "ab", written);
+            cluster.Start("c", "abc");
+            await cluster.PassAsync(500);
+            await ShouldHaveAsync(cluster, "abc", written);
+        }
+    });
+
+    [Fact]
+    public void Nodes_KilledAndTakenOffTheListOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
+    {
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        foreach (char name in Orders[1])
+        {
+            await cluster.StopAsync(name);
+            string others = "abc".Replace($"{name}", "");
+            await WriteAsync(cluster, others, written);
+            await cluster.ChangeAsync(others);
+            await WriteAsync(cluster, others, written);
+            await ShouldHaveAsync(cluster, others, written);
+            cluster.Start($"{name}", "abc");
+            await cluster.ChangeAsync("abc");
+            await ShouldHaveAsync(cluster, "abc", written);
+            await cluster.PassAsync(10_000);
+            await ShouldHaveAsync(cluster, "abc", written);
+        }
+    });
+
+    [Fact]
+    public void Node_KilledAfterAllWereRestarted_TakesNothingAlong() => Run("abc", async cluster =>
+    {
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+        foreach (char name in "abc")
+        {
+            await cluster[name].LeaveAsync();
+            await cluster.StopAsync(name);
+            cluster.Start($"{name}", "abc");
+            await cluster.PassAsync(10_000);
+        }
+
+        foreach (char name in "ab")
+        {
+            await cluster.StopAsync(name);
+            await ShouldHaveAsync(cluster, "abc".Replace($"{name}", ""), written);
+            cluster.Start($"{name}", "abc");
+            await cluster.PassAsync(10_000);
+        }
+    });
+
+    [Fact]
+    public void Nodes_KilledAfterMembersHaveLeft_TakeNothingAlong() => Run("abcd", async cluster =>
+    {
+        Dictionary<CacheKey, string> written = await FillAsync(cluster);
+
+        foreach (string left in new[] { "abc", "ab" })
+        {
+            await cluster.ChangeAsync(left);
+            await cluster.PassAsync(10_000);
+        }
+
+        await cluster.StopAsync('a');
+        await ShouldHaveAsync(cluster, "b", written);
+    });
+
+    [Theory]
+    [InlineData("ab", 0)]
+    [InlineData("ba", 0)]
+    [InlineData("bc", 300)]
+    [InlineData("ca", 3000)]
+    public void TwoNodes_KilledAtOnceWithTwoReplicas_GetEverythingBack(string killed, int pause) =>
+        Run("abc", replicas: 2, test: async cluster =>
+        {
+            string other = string.Concat("abc".Except(killed));
+            Dictionary<CacheKey, string> written = await FillAsync(cluster);
+            foreach (char name in killed) await cluster.StopAsync(name);
+            await WriteAsync(cluster, other, written);
+
+            foreach (char name in killed)
+            {
+                cluster.Start($"{name}", "abc");
+                await cluster.PassAsync(pause);
+            }
+
+            await cluster.PassAsync(10_000);
+            await ShouldHaveAsync(cluster, "abc", written);
+        });
+
+    // The one that returns first has nothing, and comes before the others in the order of many slots of the second one.
+    [Theory]
+    [InlineData("cd", true, 100, true)]
+    [InlineData("cd", true, 100, false)]
+    [InlineData("cd", false, 100, true)]
+    [InlineData("cd", false, 100, false)]
+    [InlineData("dc", true, 3_000, true)]
+    [InlineData("dc", true, 3_000, false)]
+    [InlineData("dc", false, 3_000, true)]
+    [InlineData("dc", false, 3_000, false)]
+    [InlineData("ab", true, 0, true)]
+    [InlineData("ab", true, 0, false)]
+    [InlineData("ab", false, 0, true)]
+    [InlineData("ab", false, 0, false)]
+    public void TwoNodes_KilledAtOnceOfWhichOneReturns_LoseNothing(
+        string killed, bool isNew, int pause, bool isNoticed) =>
+        Run("abcd", replicas: 2, test: async cluster =>
+        {
+            string others = string.Concat("abcd".Except(killed));
+            Dictionary<CacheKey, string> written = await FillAsync(cluster);
+            foreach (char name in killed) await cluster.StopAsync(name);
+            if (isNoticed) await WriteAsync(cluster, others, written);
+
+            if (isNew) cluster.Renew(killed[0]);
+            cluster.Start($"{killed[0]}", "abcd");
+            foreach (char name in others) cluster.SetAt(name, "abcd");
+            await cluster.PassAsync(pause);
+            if (pause > 1_000) await ShouldHaveAsync(cluster, others + killed[0], written);
+            await cluster.ChangeAsync("abcd".Replace($"{killed[1]}", ""));
+            await cluster.PassAsync(10_000);
+
+            await ShouldHaveAsync(cluster, others + killed[0], written);
+        });
+
+    // What the next member in the order of its slots has written or kept for it would go with that one.
+    [Theory]
+    [InlineData("ab", false)]
+    [InlineData("ba", false)]
+    [InlineData("bc", true)]
+    [InlineData("cb", true)]
+    public void Node_ThatLeavesWhileAnotherOneIsLost_BringsWhatItKeepsForIt(string names, bool isNoticed) =>
+        Run("abcd", async cluster =>
+        {
+            string others = string.Concat("abcd".Except(names));
+            Dictionary<CacheKey, string> written = await FillAsync(cluster);
+            await cluster.StopAsync(names[0]);
+            if (isNoticed) await WriteAsync(cluster, others, written);
+
+            await cluster[names[1]].LeaveAsync();
+            await cluster.StopAsync(names[1]);
+            await cluster.ChangeAsync(others);
+            await cluster.PassAsync(10_000);
+
+            await ShouldHaveAsync(cluster, others, written);
+        });
+
+    private static void Run(string names, Func<ChangingCluster, Task> test, int replicas = 1) =>
+        ChangingCluster.Run(names, ChangingCluster.Group(replicas), test);
+
+    private static async Task<Dictionary<CacheKey, string>> FillAsync(ChangingCluster cluster)
+    {
+        Dictionary<CacheKey, string> written = [];
+        for (int i = 0; i < Count; i++)
+        {
+            var key = new CacheKey($"entry-{i}");
+            await cluster.SetAsync('a', key, written[key] = $"{i}");
+        }
+
+        return written;
+    }
+
+    /// <summary>Writes every tenth key again, and a few new ones.</summary>
+    private static async Task WriteAsync(ChangingCluster cluster, string names, Dictionary<CacheKey, string> written)
+    {
+        int round = written.Count;
+        for (int i = 0; i < Count / 10; i++)
+        {
+            var key = new CacheKey($"entry-{(i % 2 == 0 ? i * 10 : round + i)}");
+            await cluster.SetAsync(names[i % names.Length], key, written[key] = $"{i} of {round}");
+        }
+    }
+
+    private static async Task ShouldHaveAsync(
+        ChangingCluster cluster, string names, Dictionary<CacheKey, string> written)
+    {
+        foreach (char name in names)
+        {
+            IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
+                [.. written.Keys], TestContext.Current.CancellationToken);
+            string[] faults = [.. found
+                .Where(result => ChangingCluster.TextOf(result.Entry) != written[result.Key])
+                .Select(result => $"{result.Key}: {result.Error?.Message ?? ChangingCluster.TextOf(result.Entry)}")];
+            faults.ShouldBeEmpty($"{faults.Length} of {written.Count} through {name}");
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>What happens in the moment in which a lost owner answers again (R6, R8).</summary>
+public sealed class ReturningOwnerTests
+{
+    private static CacheKey Key { get; } = ChangingCluster.KeyOf(("ab", 'b'));
+
+    [Fact]
+    public void Write_ThatALeavingOwnerBringsBackAtOnce_StaysWithItsStandIn() => Run(async cluster =>
+    {
+        await cluster.SetAsync('a', Key, "instead");
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+            await cluster.PassAsync(request is { Operation: PeerOperation.MigrateSlots, Items: [{ ExpectedVersion: > 0 }] } ? 400 : 0);
+        cluster.Transport.BeforeReply = async (to, request) =>
+        {
+            if (to.Name is not "b" || request.Operation is not PeerOperation.Replicate) return;
+            _ = cluster['b'].LeaveAsync(CancellationToken.None);
+            await cluster.PassAsync(200);
+        };
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('a', Key)).ShouldBe("instead");
+    });
+
+    [Fact]
+    public void Clear_AfterTheFloorsWereSentAndBeforeTheLinkIsOpen_ReachesTheOwner() => Run(async cluster =>
+    {
+        cluster.Transport.BeforeReply = async (_, _) =>
+        {
+            cluster.Transport.BeforeReply = null;
+            await cluster.On('a').AsL2Cache().ClearAsync(tag: null, CancellationToken.None);
+        };
+
+        await HealAsync(cluster);
+
+        (await cluster.GetAsync('b', Key)).ShouldBeNull();
+    });
+
+    private static Task HealAsync(ChangingCluster cluster)
+    {
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+        return cluster.PassAsync(5_000);
+    }
+
+    private static void Run(Func<ChangingCluster, Task> test) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', Key, "old");
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
+            await cluster['a'].PingAsync("b", CancellationToken.None);
+            await test(cluster);
+        });
+}

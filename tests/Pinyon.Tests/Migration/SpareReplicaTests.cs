@@ -1,0 +1,128 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>A replica whose place a new member takes is released only when that one has the entries (R9).</summary>
+public sealed class SpareReplicaTests
+{
+    [Theory]
+    [InlineData('b', "ac")]
+    [InlineData('c', "ac")]
+    [InlineData('b', "abc")]
+    [InlineData('c', "abc")]
+    public void Owner_KilledBeforeANewMemberHasItsEntries_LosesNothing(char nextOwner, string members) =>
+        Run(nextOwner, async (cluster, key) =>
+        {
+            await cluster.StopAsync('b');
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(2_000);
+
+            if (members.Contains('b')) cluster.Start("b", members);
+            await cluster.ChangeAsync(members);
+            await cluster.PassAsync(10_000);
+
+            foreach (char name in members) (await cluster.GetAsync(name, key)).ShouldBe("kept");
+            cluster.ShouldBeSettled(members);
+        });
+
+    [Theory]
+    [InlineData('b')]
+    [InlineData('c')]
+    public void Entries_WhenTheNewMemberHasThem_AreDropped(char nextOwner) => Run(nextOwner, async (cluster, key) =>
+    {
+        cluster.KeptAt('a', key).ShouldBe("kept");
+
+        cluster.Transport.BeforeDelivery = null;
+        await cluster.PassAsync(10_000);
+
+        "abc".Select(name => cluster.KeptAt(name, key)).ShouldBe([null, "kept", "kept"]);
+    });
+
+    [Theory]
+    [InlineData('b', true)]
+    [InlineData('c', true)]
+    [InlineData('b', false)]
+    [InlineData('c', false)]
+    public void Owner_KilledAndBackBeforeThatIsNoticed_LosesNothing(char nextOwner, bool isListedAnew) =>
+        Run(nextOwner, async (cluster, key) =>
+        {
+            await cluster.StopAsync('b');
+            cluster.Transport.BeforeDelivery = null;
+            if (isListedAnew) cluster.Renew('b');
+            cluster.Start("b", "abc");
+            cluster.Set("abc");
+            await cluster.PassAsync(10_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBe("kept");
+        });
+
+    [Fact]
+    public void Owner_TakenOffTheListBeforeTheSpareIsBrought_LosesNothing() => Run('b', async (cluster, key) =>
+    {
+        await cluster.StopAsync('b');
+        await cluster.PassAsync(2_000);
+        await cluster.ChangeAsync("ac");
+
+        cluster.Transport.BeforeDelivery = null;
+        await cluster.PassAsync(10_000);
+
+        (await cluster.GetAsync('a', key)).ShouldBe("kept");
+    });
+
+    [Fact]
+    public void Spare_CutOffFromTheOwner_NeverAnswersForTheSlot() => Run('b', async (cluster, key) =>
+    {
+        cluster.SetLinks("a", "b", InProcessLinkState.Refused);
+
+        await cluster.PassAsync(3_000);
+
+        cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
+    });
+
+    [Fact]
+    public void Entries_ThatTheNewMemberNeverGets_AreDroppedAfterFiveMinutes() => Run('c', async (cluster, key) =>
+    {
+        await cluster.PassAsync(280_000);
+        cluster.KeptAt('a', key).ShouldBe("kept");
+
+        await cluster.PassAsync(20_000);
+
+        cluster.KeptAt('a', key).ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Entry_ReplacedByOneThatHasExpired_IsNotBackWhenTheSlotIs(bool ownerLeaves) =>
+        Run('b', async (cluster, key) =>
+        {
+            await cluster.On('b').SetAsync(key, new CacheValue(new byte[1]) { TimeToLive = TimeSpan.FromSeconds(1) });
+            await cluster.PassAsync(2_000);
+
+            if (ownerLeaves) await Task.WhenAll(cluster.StopAsync('c'), cluster['b'].LeaveAsync());
+            await cluster.ChangeAsync("a");
+            await cluster.PassAsync(20_000);
+
+            (await cluster.GetAsync('a', key)).ShouldBeNull();
+        });
+
+    /// <summary>The key is at b and a. Then c joins, comes before a in its order, and gets no entries.</summary>
+    private static void Run(char nextOwner, Func<ChangingCluster, CacheKey, Task> test) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'b'), ("abc", nextOwner), ("ac", 'c'));
+            cluster.Start("b", "ab");
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(10_000);
+            await cluster.SetAsync('b', key, "kept");
+            cluster.Transport.BeforeDelivery = (to, request) =>
+                to.Name == "c" && request.Operation is PeerOperation.Replicate
+                    ? throw new PeerException(PeerFailure.TimedOut, "c did not answer in time")
+                    : default;
+            cluster.Start("c", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(10_000);
+            await test(cluster, key);
+        });
+}

@@ -1,0 +1,128 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+
+namespace Pinyon.Tests.NearCaching;
+
+/// <summary>R4, what a holder makes of a reply, whatever its owner says.</summary>
+public sealed class GroupCopiesTests : IAsyncDisposable
+{
+    private readonly CopyCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData(1000, 0, 10_000, 989, true)]
+    [InlineData(1000, 0, 10_000, 990, false)]   // the lease is over
+    [InlineData(1000, 400, 10_000, 399, true)]
+    [InlineData(1000, 400, 10_000, 400, false)]   // the entry is
+    [InlineData(1000, 0, 300, 299, true)]
+    [InlineData(1000, 0, 300, 300, false)]   // the copy is
+    [InlineData(1000, 0, 0, 0, false)]   // no copy was granted
+    [InlineData(0, 0, 10_000, 0, false)]   // no lease was
+    public void Copy_AtAMoment_IsGoodOrNot(
+        long leaseTime, long timeToLive, long copyFor, int elapsed, bool isGood)
+    {
+        Take(leaseTime, timeToLive, copyFor, lease: 7);
+
+        _cluster.Advance(elapsed);
+
+        Reads(out _).ShouldBe(isGood);
+    }
+
+    [Fact]
+    public void Copy_WithATimeToLive_TellsWhatRemainsFromTheSendingOn()
+    {
+        Take(leaseTime: 1000, timeToLive: 400, copyFor: 400, lease: 7, underWay: 100);
+
+        Reads(out PeerResult copy).ShouldBeTrue();
+
+        copy.TimeToLive.ShouldBe(300);
+    }
+
+    [Fact]
+    public void Copy_GrantedForATime_CountsItFromTheSending()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, copyFor: 300, lease: 7, underWay: 100);
+
+        _cluster.Advance(199);
+        Reads(out _).ShouldBeTrue();
+        _cluster.Advance(1);
+        Reads(out _).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Copy_GrantedForAnHour_IsKeptForTenSeconds()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, copyFor: 3_600_000, lease: 7);
+        for (int i = 0; i < 11; i++)
+        {
+            _cluster.Advance(900);
+            Take(leaseTime: 1000, timeToLive: 0, copyFor: 0, lease: 7);
+        }
+
+        Reads(out _).ShouldBeTrue();
+        _cluster.Advance(100);
+        Reads(out _).ShouldBeFalse("its owner forgets who holds it");
+    }
+
+    [Fact]
+    public void Reply_FromAnotherRingOrWithoutALease_BringsNothing()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, copyFor: 10_000, lease: 7, otherRing: 1);
+        Reads(out _).ShouldBeFalse();
+        Take(leaseTime: 1000, timeToLive: 0, copyFor: 10_000, lease: 0);
+        Reads(out _).ShouldBeFalse();
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    public void Renewal_FromAnotherRing_RenewsNothing(ulong otherRing, bool isGood)
+    {
+        Take(leaseTime: 1000, timeToLive: 0, copyFor: 10_000, lease: 7);
+        _cluster.Advance(500);
+        ulong ring = View.Slots.RingChecksum;
+
+        Held.ProcessReply(
+            new NearCacheRequest(SentAt: 501, 0),
+            Owner,
+            new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
+            new PeerReply(ring + otherRing, 0, [], LeaseId: 7, LeaseMilliseconds: 1000));
+
+        _cluster.Advance(500);
+        Reads(out _).ShouldBe(isGood);
+    }
+
+    [Fact]
+    public void Request_ThatIsFinal_AsksForNoCopies()
+    {
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: true, NotAfter: 0);
+
+        Held.PrepareRequest(View, Owner, ref header).ShouldBe(default);
+
+        (header.LeaseHolder, header.RequestsLease).ShouldBe(("", false));
+    }
+
+    private NearCacheCoordinator Held => _cluster['b'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!;
+
+    private ClusterView View => _cluster['b'].View;
+
+    private MemberLink Owner => View.FindLink("a")!;
+
+    private PeerItem Item => new(_cluster.Key);
+
+    private void Take(
+        long leaseTime, long timeToLive, long copyFor, ulong lease, ulong otherRing = 0, double underWay = 0)
+    {
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: false, NotAfter: 0);
+        NearCacheRequest sent = Held.PrepareRequest(View, Owner, ref header);
+        _cluster.Advance(underWay);
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive) { NearCacheMilliseconds = copyFor };
+        var request = new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [Item]);
+        Held.ProcessReply(sent, Owner, request, new PeerReply(header.RingChecksum + otherRing, 0, [result], lease, leaseTime));
+    }
+
+    private bool Reads(out PeerResult copy) =>
+        Held.TryRead(View, Owner, _cluster.Key, out copy);
+}

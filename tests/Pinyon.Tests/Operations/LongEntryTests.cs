@@ -1,0 +1,88 @@
+using Pinyon.Tests.Loading;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>A long value obeys the rules of short ones: it is returned whole, renewed, and loaded when it is gone.
+/// </summary>
+public sealed class LongEntryTests : IAsyncDisposable
+{
+    /// <summary>Of a node's 16 MB, less than two of these may be read at once.</summary>
+    private const int Long = 1_500_000;
+
+    private readonly ScriptedLoader _loader = new()
+    {
+        Script = static (_, _) => ValueTask.FromResult(LoadResult.Found(new byte[Long])),
+    };
+
+    private readonly TestCluster _cluster;
+    private readonly CacheKey[] _keys;
+
+    public LongEntryTests()
+    {
+        _cluster = TestCluster.With(new GroupOptions
+        {
+            Name = "default",
+            Loader = _loader.LoadAsync,
+            TimeToLive = TimeSpan.FromSeconds(100),
+            RefreshAfter = TimeSpan.FromSeconds(50),
+            StaleIfError = TimeSpan.FromSeconds(30),
+            JitterRatio = 0,
+        });
+        _keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(2)];
+    }
+
+    /// <summary>One that asks the owner, and the owner.</summary>
+    public static TheoryData<string> Nodes => ["a", "b"];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [MemberData(nameof(Nodes))]
+    public async Task GetAndSet_LongOldValue_ReturnsItsBytes(string node)
+    {
+        byte[] old = new byte[Long];
+        new Random(1).NextBytes(old);
+        await On(node).SetAsync(_keys[0], new CacheValue(old), Token);
+
+        CacheEntry before = (await On(node).GetAndSetAsync(_keys[0], new CacheValue(old), Token)).ShouldNotBeNull();
+        CacheEntry last = (await On(node).GetAndRemoveAsync(_keys[0], Token)).ShouldNotBeNull();
+
+        before.Value.Span.SequenceEqual(old).ShouldBeTrue();
+        last.Value.Span.SequenceEqual(old).ShouldBeTrue();
+    }
+
+    [Theory]
+    [MemberData(nameof(Nodes))]
+    public async Task Open_PastItsTimeToLive_LoadsItAnew(string node)
+    {
+        await On(node).GetAsync(_keys[0], Token);
+        _cluster.Time.Advance(TimeSpan.FromSeconds(101));
+
+        (await LengthAsync(On(node).OpenAsync(_keys[0], Token))).ShouldBe(Long);
+
+        _loader.Calls.Count.ShouldBe(2);
+    }
+
+    [Theory]
+    [MemberData(nameof(Nodes))]
+    public async Task Open_OfAnOldValue_RefreshesIt(string node)
+    {
+        await On(node).GetAsync(_keys[0], Token);
+        _cluster.Time.Advance(TimeSpan.FromSeconds(51));
+
+        (await LengthAsync(On(node).OpenAsync(_keys[0], Token))).ShouldBe(Long);
+
+        On("b").Statistics.LoadsDeduplicated.ShouldBe(2);
+    }
+
+    private static async Task<long> LengthAsync(ValueTask<CacheEntry?> opened)
+    {
+        CacheEntry entry = (await opened).ShouldNotBeNull();
+        if (entry.Stream is not null) await entry.Stream.DisposeAsync();
+        return entry.Length;
+    }
+
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
+}

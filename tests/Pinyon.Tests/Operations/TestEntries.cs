@@ -1,0 +1,35 @@
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>The entries of a group without options, as writes change them and reads find them.</summary>
+internal sealed class TestEntries
+{
+    private readonly EntryReader _reader;
+    private readonly EntryMutator _entries;
+
+    public TestEntries(EntryStore store, HybridClock clock, MonotonicTime time)
+    {
+        var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
+        _reader = new EntryReader(store, Floors, time);
+        var longValues = new LargeValueStore(
+            new LargeValueReader(_reader, TimeProvider.System), new LargeValueWriter(store, time, TimeProvider.System));
+        _entries = new EntryMutator(_reader, longValues, new EntryWriter(store, time), times, clock, time);
+    }
+
+    public InvalidationWatermarks Floors { get; } = new(bytes: 1 << 16);
+
+    public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
+    {
+        if (operation is not PeerOperation.Get) return _entries.Apply(operation, item, notAfter);
+        EntryLookupResult look = _reader.Lookup(item.Key);
+        return look.State is EntryState.Found
+            ? new PeerResult(PeerStatus.Found, look.Value, look.Flags, look.Version, look.TimeToLive)
+            : new PeerResult(PeerStatus.NotFound);
+    }
+}

@@ -1,0 +1,86 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Store;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>R5: a conditional write without an answer may have happened, and is never repeated.</summary>
+public sealed class UnknownOutcomeTests
+{
+    [Theory]
+    [InlineData(PeerFailure.Unreachable)]
+    [InlineData(PeerFailure.TimedOut)]
+    [InlineData(PeerFailure.InvalidMessage)]
+    internal void Failure_OfAConditionalWrite_LeavesItsOutcomeUnknown(PeerFailure failure)
+    {
+        var exception = new PeerException(failure, "b is away");
+        var item = new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent);
+
+        FailureMapper.ToException(exception, PeerOperation.Set, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Delete, item).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+    }
+
+    [Theory]
+    [InlineData(PeerFailure.Unreachable, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.TimedOut, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.Busy, CacheFailure.Busy, CacheFailure.OutcomeUnknown)]
+    internal void Failure_OfAnUpdate_IsARefusalOnlyIfItsReplyIsSmall(
+        PeerFailure failure, CacheFailure ofSmallReply, CacheFailure ofOldValue)
+    {
+        var exception = new PeerException(failure, "b is away");
+        foreach (PeerUpdateKind kind in Enum.GetValues<PeerUpdateKind>())
+        {
+            var update = new PeerUpdate(kind);
+            PeerItem item = new PeerItem("k") with { Update = update };
+
+            FailureMapper.ToException(exception, PeerOperation.Update, item).Failure
+                .ShouldBe(update.ReturnsOldValue ? ofOldValue : ofSmallReply, $"{kind}");
+        }
+
+        FailureMapper.ToException(
+            new PeerException(failure, "b is away") { WasNeverSent = true },
+            PeerOperation.Update,
+            new PeerItem("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) })
+            .Failure.ShouldNotBe(CacheFailure.OutcomeUnknown);
+    }
+
+    [Fact]
+    public void Failure_OfAReplyThatFoundNoRoom_IsNoRefusalOfTheWrite()
+    {
+        var exception = new PeerException(PeerFailure.Busy, "no room") { IsReplyFailure = true };
+        var plain = new PeerItem(new CacheKey(new byte[1]));
+        PeerItem conditional = plain with { When = Condition.IfAbsent };
+
+        FailureMapper.ToException(exception, PeerOperation.Set, conditional).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Set, plain).Failure.ShouldBe(CacheFailure.TimedOut);
+        FailureMapper.ToException(exception, PeerOperation.Get, plain).Failure.ShouldBe(CacheFailure.Busy);
+    }
+
+    [Fact]
+    public void Failure_OfAConditionalWriteThatWasNeverSent_KeepsItsName()
+    {
+        var exception = new PeerException(PeerFailure.Unreachable, "b is away") { WasNeverSent = true };
+
+        FailureMapper.ToException(exception, PeerOperation.Set, new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent))
+            .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+    }
+
+    [Theory]
+    [InlineData(PeerFailure.Unreachable, CacheFailure.OwnerUnreachable)]
+    [InlineData(PeerFailure.TimedOut, CacheFailure.TimedOut)]
+    [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.InvalidReply)]
+    internal void Failure_OfAPlainWriteOrRead_KeepsItsName(PeerFailure failure, CacheFailure expected)
+    {
+        var exception = new PeerException(failure, "b is away");
+        var item = new PeerItem(new CacheKey(new byte[1]));
+
+        IEnumerable<PeerOperation> all = Enum.GetValues<PeerOperation>();
+        foreach (PeerOperation operation in all.Where(one => one is not PeerOperation.Update))
+        {
+            FailureMapper.ToException(exception, operation, item).Failure.ShouldBe(expected);
+        }
+    }
+}

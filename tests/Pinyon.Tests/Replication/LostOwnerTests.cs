@@ -1,0 +1,233 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+using Pinyon.Tests.Loading;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Replication;
+
+/// <summary>R5, R6 without replicas: a stand-in answers for a lost owner, and gives back what it wrote.</summary>
+public sealed class LostOwnerTests : IAsyncDisposable
+{
+    private static readonly TimeSpan Noticed = TimeSpan.FromSeconds(1.7);
+    private static readonly TimeSpan Returned = TimeSpan.FromSeconds(3);
+
+    private readonly ScriptedLoader _loader = new();
+    private readonly ReplicaCluster _cluster = new(ReplicaCluster.Group.With(group => group.ReplicaCount = 0));
+    private readonly ReplicaCluster _loading;
+
+    public LostOwnerTests() => _loading = new ReplicaCluster(ReplicaCluster.Group.With(group =>
+    {
+        group.ReplicaCount = 0;
+        group.Loader = _loader.LoadAsync;
+        group.LoadScheduler = new ImmediateScheduler();
+    }));
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        await _loading.DisposeAsync();
+    }
+
+    [Fact]
+    public void Requests_WithADeadOwner_AreAnsweredByItsStandInAtOnce() => _cluster.Run(async () =>
+    {
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+        long began = _cluster.Time.GetTimestamp();
+
+        await _cluster.SetAsync(_cluster.Other, "nut");
+        (await _cluster.GetAsync(_cluster.Replica)).ShouldBe("nut");
+        await _cluster.RemoveAsync(_cluster.Replica);
+        (await _cluster.GetAsync(_cluster.Other)).ShouldBeNull();
+
+        _cluster.Time.GetElapsedTime(began).ShouldBe(TimeSpan.Zero);
+    });
+
+    [Fact]
+    public void Requests_WithAFrozenOwner_WaitForItOnceAlone() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Other, "nut");
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
+
+        (await TimeOfAsync(() => _cluster.GetAsync(_cluster.Other))).ShouldBeInRange(TimeSpan.FromSeconds(1), Noticed);
+        (await TimeOfAsync(() => _cluster.GetAsync(_cluster.Other))).ShouldBe(TimeSpan.Zero);
+        (await TimeOfAsync(() => _cluster.SetAsync(_cluster.Other, "new"))).ShouldBeLessThan(Noticed);
+        (await TimeOfAsync(() => _cluster.SetAsync(_cluster.Other, "newer"))).ShouldBe(TimeSpan.Zero);
+        (await _cluster.GetAsync(_cluster.Replica)).ShouldBe("newer");
+    });
+
+    [Fact]
+    public void Owner_ThatIsOnlySlow_IsNotDown() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Other, "nut");
+        var never = new TaskCompletionSource();
+        _cluster.Transport.BeforeDelivery = (_, request) =>
+            new ValueTask(request.Operation is PeerOperation.Load ? never.Task : Task.CompletedTask);
+
+        CacheFailure? failure = null;
+        try
+        {
+            await _cluster.GetAsync(_cluster.Other);
+        }
+        catch (CacheException error)
+        {
+            failure = error.Failure;
+        }
+
+        failure.ShouldBe(CacheFailure.TimedOut);
+        LinkToOwner.State.ShouldBe(LinkState.Open);
+    });
+
+    [Fact]
+    public void Connection_ThatBreaks_DoesNotMakeItsMemberDown() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Other, "nut");
+
+        ((IPeerObserver)LinkToOwner).OnFailure(new PeerException(PeerFailure.Unreachable, "the connection was reset"));
+        (await LinkToOwner.ProbeAsync()).ShouldBeTrue();
+
+        LinkToOwner.State.ShouldBe(LinkState.Open);
+    });
+
+    [Fact]
+    public void Owner_ThatReturns_IsNoticedAndHasWhatWasWrittenInItsPlace() => _cluster.Run(async () =>
+    {
+        CacheKey removed = TestCluster.KeysOf(_cluster["a"], _cluster.Owner).First(Stands);
+        await _cluster.SetAsync(_cluster.Other, "old");
+        await _cluster.On(_cluster.Other).SetAsync(removed, new CacheValue("old"u8.ToArray()), Cancellation);
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+        await _cluster.SetAsync(_cluster.Other, "new");
+        await _cluster.On(_cluster.Other).RemoveAsync(removed, Cancellation);
+
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
+        await Task.Delay(Returned, _cluster.Time);
+
+        LinkToOwner.State.ShouldBe(LinkState.Open);
+        foreach (string node in (string[])["a", "b", "c"])
+        {
+            (await _cluster.GetAsync(node)).ShouldBe("new");
+            (await _cluster.GetAsync(node, removed)).ShouldBeNull();
+        }
+
+        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull("it keeps nothing of what it has given back");
+    });
+
+    [Fact]
+    public void Write_ThatAFrozenOwnerFindsOnWaking_UndoesNothing() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Other, "first");
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
+        await _cluster.SetAsync(_cluster.Other, "second");
+        await _cluster.SetAsync(_cluster.Other, "third");
+
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
+        await Task.Delay(Returned, _cluster.Time);
+
+        (await _cluster.GetAsync(_cluster.Other)).ShouldBe("third");
+        _cluster[_cluster.Owner].Statistics.WritesPastDeadline.ShouldBe(1);
+    });
+
+    [Fact]
+    public async Task StandIn_ThatReachesTheOwner_WritesNothing()
+    {
+        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.RejectedByFallback);
+        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
+
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+
+        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Link_CutBetweenACallerAndTheOwnerAlone_FailsTheWritesOfThisCaller() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));   // b stands in for a, and reaches it
+            cluster.Transport.SetLink(TestCluster.MemberNamed("c"), TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
+
+            CacheFailure? failure = null;
+            try
+            {
+                await cluster.SetAsync('c', key, "new");
+            }
+            catch (CacheException error)
+            {
+                failure = error.Failure;
+            }
+
+            failure.ShouldBe(CacheFailure.OwnerUnreachable);
+            (await cluster.GetAsync('c', key)).ShouldBeNull("reads are answered all the same");
+            cluster.KeptAt('b', key).ShouldBeNull();
+        });
+
+    [Fact]
+    public async Task Member_AskedInAPlaceThatItDoesNotHave_SaysMoved()
+    {
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { FallbackRank = 1 };
+        var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(_cluster.Key)]);
+
+        PeerReply reply = await _cluster[_cluster.Other].Handler.HandleAsync(request, Cancellation);
+
+        reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
+    }
+
+    [Fact]
+    public async Task WriteThatDependsOnTheEntry_WithoutItsOwner_IsRefusedAndChangesNothing()
+    {
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+        CacheGroup group = _cluster.On(_cluster.Other);
+
+        foreach (Func<Task> write in (Func<Task>[])[
+            () => group.IncrementAsync(_cluster.Key, 1, cancellationToken: Cancellation).AsTask(),
+            () => group.TrySetAsync(
+                _cluster.Key, new CacheValue("nut"u8.ToArray()), WriteCondition.IfAbsent, Cancellation).AsTask()])
+        {
+            (await Should.ThrowAsync<CacheException>(write)).Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+        }
+
+        (await _cluster.GetAsync(_cluster.Other)).ShouldBeNull();
+    }
+
+    [Fact]
+    public void Loads_WhileTheOwnerIsLost_AreTwoAtMostAndNothingOfThemIsFoundAtTheNextLoss() => _loading.Run(async () =>
+    {
+        _loading.Set(_loading.Owner, InProcessLinkState.Held);
+        await Task.WhenAll(Enumerable.Range(0, 20)
+            .Select(i => _loading.GetAsync(i % 2 == 0 ? _loading.Replica : _loading.Other)));
+        _loader.Calls.Count.ShouldBe(1);
+        await Task.Delay(Returned, _loading.Time);
+
+        _loading.Set(_loading.Owner, InProcessLinkState.Up);
+        await Task.Delay(Returned + Returned, _loading.Time);
+        int calls = _loader.Calls.Count;
+        calls.ShouldBeLessThanOrEqualTo(2);
+
+        _loading.Set(_loading.Owner, InProcessLinkState.Refused);
+        await _loading.GetAsync(_loading.Other);
+        _loader.Calls.Count.ShouldBe(calls + 1);
+    });
+
+    private MemberLink LinkToOwner => _cluster[_cluster.Other].View.GetOwnerLink(_cluster.Key.Slot)!;
+
+    private bool Stands(CacheKey key) =>
+        _cluster[_cluster.Replica].View.IsFallbackNode(key.Slot, 1);
+
+    private async Task<TimeSpan> TimeOfAsync(Func<Task> request)
+    {
+        long began = _cluster.Time.GetTimestamp();
+        await request();
+        return _cluster.Time.GetElapsedTime(began);
+    }
+
+    private async Task<PeerStatus> WriteInsteadAsync(PeerItem item)
+    {
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue) { FallbackRank = 1 };
+        PeerReply reply = await _cluster[_cluster.Replica].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Set, "default", header, [item]), Cancellation);
+        return reply.Results[0].Status;
+    }
+}

@@ -1,0 +1,109 @@
+using System.Text;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Replication;
+
+/// <summary>Nodes a, b and c, in virtual time, with one replica by default.</summary>
+internal sealed class ReplicaCluster : IAsyncDisposable
+{
+    public static readonly GroupOptions Group = new() { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1 };
+
+    private static readonly Member[] Members = [.. "abc".Select(name => TestCluster.MemberNamed($"{name}"))];
+
+    private readonly TestCluster _cluster;
+
+    /// <param name="group">The group of all nodes.</param>
+    /// <param name="ahead">How far each node's clock is ahead of the test's.</param>
+    public ReplicaCluster(GroupOptions? group = null, Func<string, TimeSpan>? ahead = null)
+    {
+        _cluster = new TestCluster { Groups = [group ?? Group] };
+        foreach (Member member in Members)
+        {
+            var time = new NodeTimeProvider(Time, ahead?.Invoke(member.Name) ?? default);
+            _cluster.Start(member.Name, Members, time);
+        }
+
+        Key = new CacheKey("pine");
+        string[] order = [.. this["a"].View.Slots.Replicas(KeySlot.Of(Key.Bytes.Span), 2)
+            .Select(number => Members[number].Name)];
+        (Owner, Replica, Other) = (this["a"].GetOwner(Key).Name, order[0], order[1]);
+    }
+
+    public CacheKey Key { get; }
+
+    /// <summary>The owner of the key.</summary>
+    public string Owner { get; }
+
+    /// <summary>The first replica.</summary>
+    public string Replica { get; }
+
+    /// <summary>The third node: the second replica, if there are two.</summary>
+    public string Other { get; }
+
+    public ManualTimeProvider Time => _cluster.Time;
+
+    public InProcessTransport Transport => _cluster.Transport;
+
+    public PinyonNode this[string name] => _cluster[name];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public CacheGroup On(string name) => this[name].GetGroup(PinyonNodeOptions.DefaultGroup);
+
+    /// <summary>The value of the key at one node, as text; null = no value.</summary>
+    public async Task<string?> TextAtAsync(string name, CacheKey? key = null)
+    {
+        PeerResult kept = await KeptAtAsync(name, key);
+        return kept.Status is PeerStatus.Found ? Encoding.ASCII.GetString(kept.Value.Span) : null;
+    }
+
+    /// <summary>The entry of the key at one node.</summary>
+    public Task<PeerResult> KeptAtAsync(string name, CacheKey? key = null) => _cluster.KeptAtAsync(name, key ?? Key);
+
+    /// <summary>What a node knows of the key.</summary>
+    public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;
+
+    public async Task<string?> GetAsync(string name, CacheKey? key = null) =>
+        await On(name).GetAsync(key ?? Key, Cancellation) is { } entry
+            ? Encoding.ASCII.GetString(entry.Value.Span)
+            : null;
+
+    public Task SetAsync(string name, string value) =>
+        On(name).SetAsync(Key, new CacheValue(Encoding.ASCII.GetBytes(value)), Cancellation).AsTask();
+
+    public Task RemoveAsync(string name) => On(name).RemoveAsync(Key, Cancellation).AsTask();
+
+    /// <summary>Sends an entry to a node, as an owner would.</summary>
+    public async Task<PeerResult> SendAsync(string to, ulong version, string? value)
+    {
+        var item = new PeerItem(Key, Encoding.ASCII.GetBytes(value ?? ""))
+        {
+            State = new PeerEntryState(version) { IsRemoved = value is null },
+        };
+        PeerReply reply = await this[to].Handler.HandleAsync(RequestOf(to, item), Cancellation);
+        return reply.Results[0];
+    }
+
+    public PeerRequest RequestOf(string to, PeerItem item) => new(
+        PeerOperation.Replicate,
+        PinyonNodeOptions.DefaultGroup,
+        new PeerHeader(this[to].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue),
+        [item]);
+
+    public void Set(string name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed(name), link);
+
+    /// <inheritdoc cref="TestCluster.PingAsync"/>
+    public Task PingAsync() => _cluster.PingAsync();
+
+    /// <summary>How many calls with entries a member received.</summary>
+    public int Sent(string to) => Transport.GetRequestCount(TestCluster.MemberNamed(to), PeerOperation.Replicate);
+
+    /// <summary>Runs a test whose clock advances while all of its tasks wait.</summary>
+    public void Run(Func<Task> test) => VirtualTimeContext.Run(Time, TimeSpan.FromMinutes(1), test);
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+}
