@@ -163,7 +163,7 @@ internal static class Kinds
         LongestPause = TimeSpan.FromMilliseconds(700),
         LongShare = 0,
 
-        // A node that starts, and reaches no member, has only its wall clock for versions (handoff.md).
+        // A node that starts, and reaches no member, has only its wall clock for versions (migration.md).
         ClockError = scenario.ClockError / 100,
 
         // A load that is not kept, because its slot has moved, still answers its callers. A stand-in's earlier load may
