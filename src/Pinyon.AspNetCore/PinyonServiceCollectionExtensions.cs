@@ -54,8 +54,8 @@ public static class PinyonServiceCollectionExtensions
     }
 
     /// <summary>
-    /// Adds a Pinyon node that is configured in code. Registers <see cref="PinyonNode"/>, and each <see cref="CacheGroup"/>
-    /// with its name as the service key.
+    /// Adds a Pinyon node that is configured in code. Registers <see cref="PinyonNode"/>, and each
+    /// <see cref="CacheGroup"/> with its name as the service key.
     /// </summary>
     /// <param name="services">The application's services.</param>
     /// <param name="configure">Modifies the node's options.</param>

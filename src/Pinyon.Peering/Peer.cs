@@ -39,7 +39,8 @@ internal sealed class Peer : IPeer
     /// <param name="member">The member to send requests to.</param>
     /// <param name="options">The limits and timeouts of peer connections.</param>
     /// <param name="startConnection">
-    /// Connects a new <see cref="ClientConnection"/> to the member, and reads from its socket until the connection closes.
+    /// Connects a new <see cref="ClientConnection"/> to the member, and reads from its socket until the connection
+    /// closes.
     /// </param>
     /// <param name="bulk">The client for large messages. Disposed together with this object.</param>
     /// <param name="observer">Notified when connections open and requests complete.</param>

@@ -16,7 +16,8 @@ internal enum Condition : byte
     IfPresent,
 
     /// <summary>
-    /// The operation is applied only if the key has an entry whose version equals <see cref="WriteOptions.ExpectedVersion"/>.
+    /// The operation is applied only if the key has an entry whose version equals
+    /// <see cref="WriteOptions.ExpectedVersion"/>.
     /// </summary>
     IfVersion,
 
@@ -27,8 +28,8 @@ internal enum Condition : byte
     /// </summary>
     /// <remarks>
     /// A write to a key without an entry must also have a higher version than the key's tombstone and the key's
-    /// tombstone watermark. The watermark is ignored if it is below <see cref="WriteOptions.ExpectedVersion"/>. No other
-    /// condition considers tombstones or watermarks.
+    /// tombstone watermark. The watermark is ignored if it is below <see cref="WriteOptions.ExpectedVersion"/>. No
+    /// other condition considers tombstones or watermarks.
     /// </remarks>
     IfNewer,
 }

@@ -16,8 +16,8 @@ namespace Pinyon.Store;
 internal readonly record struct EntryInfo(long Length, ulong Version, uint Flags, long ExpiresAt, long TimeToIdle)
 {
     /// <summary>
-    /// A caller-defined bit that was written with the value (see <see cref="WriteOptions.IsMarked"/>). The store does not
-    /// interpret it.
+    /// A caller-defined bit that was written with the value (see <see cref="WriteOptions.IsMarked"/>). The store does
+    /// not interpret it.
     /// </summary>
     public bool IsMarked { get; init; }
 

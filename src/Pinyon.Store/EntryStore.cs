@@ -148,7 +148,8 @@ internal sealed class EntryStore : IDisposable
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="uncommitted">On success, the uncommitted entry, which the caller must commit or dispose.</param>
     /// <returns>
-    /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/> or <see cref="BeginWriteStatus.Busy"/>.
+    /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/> or
+    /// <see cref="BeginWriteStatus.Busy"/>.
     /// </returns>
     public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
     {

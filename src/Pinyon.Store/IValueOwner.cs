@@ -1,8 +1,8 @@
 namespace Pinyon.Store;
 
 /// <summary>
-/// Releases the store memory that an <see cref="UncommittedEntry"/> or <see cref="EntryPin"/> holds when the caller disposes
-/// it.
+/// Releases the store memory that an <see cref="UncommittedEntry"/> or <see cref="EntryPin"/> holds when the caller
+/// disposes it.
 /// </summary>
 internal interface IValueOwner
 {

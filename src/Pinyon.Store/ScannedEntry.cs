@@ -25,8 +25,8 @@ internal readonly ref struct ScannedEntry
     public EntryInfo Info { get; }
 
     /// <summary>
-    /// The bit mask that <see cref="IEntryFilter.GetConsumerMask"/> returned: one bit for each scan consumer that wants this
-    /// entry.
+    /// The bit mask that <see cref="IEntryFilter.GetConsumerMask"/> returned: one bit for each scan consumer that wants
+    /// this entry.
     /// </summary>
     public uint ConsumerMask { get; }
 

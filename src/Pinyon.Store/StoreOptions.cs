@@ -68,9 +68,9 @@ internal sealed record StoreOptions
     public int WatermarkCount { get; init; } = 1;
 
     /// <summary>
-    /// A function that maps a key to the index of its tombstone watermark, from 0 to <see cref="WatermarkCount"/> − 1. Required
-    /// only if there are several watermarks. The function is called while a lock is held, so it must depend only on the
-    /// key's bytes, not throw, and not call the store.
+    /// A function that maps a key to the index of its tombstone watermark, from 0 to <see cref="WatermarkCount"/> − 1.
+    /// Required only if there are several watermarks. The function is called while a lock is held, so it must depend
+    /// only on the key's bytes, not throw, and not call the store.
     /// </summary>
     public Func<ReadOnlySpan<byte>, int>? WatermarkSelector { get; init; }
 

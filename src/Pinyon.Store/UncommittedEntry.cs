@@ -8,8 +8,8 @@ namespace Pinyon.Store;
 /// </summary>
 /// <remarks>
 /// Fill the value from start to end, from one thread at a time, and commit it with
-/// <see cref="EntryStore.Write(UncommittedEntry, in WriteOptions, long)"/>. An entry that is not committed must be disposed;
-/// otherwise the store never gets its memory back.
+/// <see cref="EntryStore.Write(UncommittedEntry, in WriteOptions, long)"/>. An entry that is not committed must be
+/// disposed; otherwise the store never gets its memory back.
 /// </remarks>
 internal sealed class UncommittedEntry : IDisposable
 {

@@ -6,8 +6,8 @@ namespace Pinyon;
 /// </summary>
 /// <remarks>
 /// Keys that are already being loaded are not included. An exception fails every key in the call; to fail individual
-/// keys, return <see cref="LoadResult.Failed"/> for them. The threading and cancellation rules of <see cref="CacheLoader"/>
-/// apply.
+/// keys, return <see cref="LoadResult.Failed"/> for them. The threading and cancellation rules of
+/// <see cref="CacheLoader"/> apply.
 /// </remarks>
 /// <param name="keys">The distinct keys to load. The list is never empty.</param>
 /// <param name="context">The group's name, and whether this load is a background refresh.</param>

@@ -1,12 +1,13 @@
 namespace Pinyon;
 
 /// <summary>
-/// A read-only, forward-only stream over the value of a cache entry, returned by <see cref="CacheGroup.OpenReadAsync"/>.
+/// A read-only, forward-only stream over the value of a cache entry, returned by
+/// <see cref="CacheGroup.OpenReadAsync"/>.
 /// </summary>
 /// <remarks>
 /// The stream behaves the same for values of every size. It supports only asynchronous reads, because the bytes may
-/// come from another node. A read throws <see cref="IOException"/> if the rest of the value is no longer available,
-/// for example because its owner failed. Dispose the stream promptly to release the memory that it pins.
+/// come from another node. A read throws <see cref="IOException"/> if the rest of the value is no longer available, for
+/// example because its owner failed. Dispose the stream promptly to release the memory that it pins.
 /// </remarks>
 public sealed class CacheEntryStream : Stream
 {

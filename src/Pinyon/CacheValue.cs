@@ -22,16 +22,16 @@ public readonly record struct CacheValue(
     public TimeSpan? TimeToIdle { get; init; }
 
     /// <summary>
-    /// Tags for removing related entries together with <see cref="CacheGroup.RemoveByTagAsync"/>. An entry can have up to 16
-    /// tags of 1 to 255 UTF-8 bytes each. Each tag adds its length plus two bytes to the entry's size. Tags that start
-    /// with U+0000 are reserved.
+    /// Tags for removing related entries together with <see cref="CacheGroup.RemoveByTagAsync"/>. An entry can have up
+    /// to 16 tags of 1 to 255 UTF-8 bytes each. Each tag adds its length plus two bytes to the entry's size. Tags that
+    /// start with U+0000 are reserved.
     /// </summary>
     public IReadOnlyList<string>? Tags { get; init; }
 
     /// <summary>
     /// Marks the key as hot, so that other nodes may put the entry in their near caches from the first read, provided
-    /// that <see cref="GroupOptions.EnableNearCache"/> is set. The mark lasts until the key is written without it. Each owner
-    /// remembers the 1,024 most recently marked keys.
+    /// that <see cref="GroupOptions.EnableNearCache"/> is set. The mark lasts until the key is written without it. Each
+    /// owner remembers the 1,024 most recently marked keys.
     /// </summary>
     public bool IsHot { get; init; }
 }

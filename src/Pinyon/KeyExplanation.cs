@@ -23,8 +23,8 @@ public sealed record KeyExplanation
     public required IReadOnlyList<Member> FallbackNodes { get; init; }
 
     /// <summary>
-    /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> members after the
-    /// owner in the slot's preference list.
+    /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> members after
+    /// the owner in the slot's preference list.
     /// </summary>
     public required IReadOnlyList<Member> Replicas { get; init; }
 

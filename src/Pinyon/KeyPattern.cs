@@ -100,8 +100,8 @@ public readonly struct KeyPattern
     }
 
     /// <summary>
-    /// Returns whether the pattern element at <paramref name="position"/> matches the byte <paramref name="value"/>. On a
-    /// match, advances <paramref name="position"/> past that element.
+    /// Returns whether the pattern element at <paramref name="position"/> matches the byte <paramref name="value"/>. On
+    /// a match, advances <paramref name="position"/> past that element.
     /// </summary>
     private static bool MatchesElement(ReadOnlySpan<byte> pattern, ref int position, byte value)
     {

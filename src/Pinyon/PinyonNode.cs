@@ -141,8 +141,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     public ulong RingChecksum => View.RingChecksum;
 
     /// <summary>
-    /// Whether other members have reported a different <see cref="RingChecksum"/> for more than 10 seconds. The member lists
-    /// then differ, so reads can be stale and some members can miss writes.
+    /// Whether other members have reported a different <see cref="RingChecksum"/> for more than 10 seconds. The member
+    /// lists then differ, so reads can be stale and some members can miss writes.
     /// </summary>
     public bool HasRingMismatch => _monitor.HasRingMismatch;
 

@@ -14,7 +14,9 @@ namespace Pinyon.Peering.Bulk;
 /// </remarks>
 internal sealed class BulkCallTimeouts : IDisposable
 {
-    /// <summary>The minimum number of bytes that a transfer must move within each <see cref="ProgressTimeout"/>.</summary>
+    /// <summary>
+    /// The minimum number of bytes that a transfer must move within each <see cref="ProgressTimeout"/>.
+    /// </summary>
     public const int MinProgressBytes = 64 << 10;
 
     /// <summary>The failure reason for a call that was cancelled because this node closed the connection.</summary>
@@ -106,8 +108,8 @@ internal sealed class BulkCallTimeouts : IDisposable
     }
 
     /// <summary>
-    /// Starts or restarts the progress timeout: the call is cancelled unless another <see cref="MinProgressBytes"/> bytes are
-    /// transferred within <see cref="ProgressTimeout"/>.
+    /// Starts or restarts the progress timeout: the call is cancelled unless another <see cref="MinProgressBytes"/>
+    /// bytes are transferred within <see cref="ProgressTimeout"/>.
     /// </summary>
     public void StartProgressTimeout()
     {

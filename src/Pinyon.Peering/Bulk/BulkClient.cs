@@ -229,8 +229,8 @@ internal sealed class BulkClient : IDisposable
 
     /// <summary>Reads and decodes the reply of a gRPC call.</summary>
     /// <returns>
-    /// The reply. If the reply has a value stream, that stream owns <paramref name="call"/>, <paramref name="timeouts"/>
-    /// and <paramref name="window"/>. Otherwise the call has been disposed.
+    /// The reply. If the reply has a value stream, that stream owns <paramref name="call"/>,
+    /// <paramref name="timeouts"/> and <paramref name="window"/>. Otherwise the call has been disposed.
     /// </returns>
     private async ValueTask<PeerReply> ReadAsync(
         IDisposable call,

@@ -60,7 +60,9 @@ internal static class ReplyCodec
     /// <param name="message">
     /// The reply's header and metadata, followed by its payload if <paramref name="streamedPayload"/> is null.
     /// </param>
-    /// <param name="streamedPayload">The streamed payload, which must be the value of the first result, or null.</param>
+    /// <param name="streamedPayload">
+    /// The streamed payload, which must be the value of the first result, or null.
+    /// </param>
     /// <param name="reply">The decoded reply, or null if the message is invalid.</param>
     public static ProtocolError Read(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerReply? reply)
     {

@@ -106,7 +106,9 @@ internal static class RequestCodec
     /// <param name="message">
     /// The request's header and metadata, followed by its payload if <paramref name="streamedPayload"/> is null.
     /// </param>
-    /// <param name="streamedPayload">The streamed payload, which must be the value of the request's only item, or null.</param>
+    /// <param name="streamedPayload">
+    /// The streamed payload, which must be the value of the request's only item, or null.
+    /// </param>
     /// <param name="request">The decoded request, or null if the message is invalid.</param>
     public static ProtocolError Read(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
     {

@@ -12,9 +12,10 @@ namespace Pinyon.Peering.Connections;
 /// to them.
 /// </summary>
 /// <remarks>
-/// This class writes to a stream but never reads from it. A driver receives bytes into <see cref="ReceiveBuffer"/> and calls
-/// <see cref="Receive"/>. The driver is a dedicated thread (<see cref="Peering.Connections.Sockets.ClientConnectionDriver"/>) in production, and a loop
-/// in virtual time in tests.
+/// This class writes to a stream but never reads from it. A driver receives bytes into <see cref="ReceiveBuffer"/> and
+/// calls <see cref="Receive"/>. The driver is a dedicated thread
+/// (<see cref="Peering.Connections.Sockets.ClientConnectionDriver"/>) in production, and a loop in virtual time in
+/// tests.
 /// </remarks>
 internal sealed class ClientConnection
 {

@@ -47,7 +47,9 @@ internal sealed class FrameReader
     /// <summary>The current size of the receive buffer, in bytes.</summary>
     public int BufferSize => _bytes.Length;
 
-    /// <summary>Records that <paramref name="count"/> bytes have been received into <see cref="ReceiveBuffer"/>.</summary>
+    /// <summary>
+    /// Records that <paramref name="count"/> bytes have been received into <see cref="ReceiveBuffer"/>.
+    /// </summary>
     public void Advance(int count) => _end += count;
 
     /// <summary>Reads the other side's hello message, which precedes all frames.</summary>
@@ -59,8 +61,8 @@ internal sealed class FrameReader
     }
 
     /// <summary>
-    /// Reads the next frame if it has been received completely. Returns <see cref="FrameReadStatus.Invalid"/> if its length
-    /// exceeds the maximum frame size.
+    /// Reads the next frame if it has been received completely. Returns <see cref="FrameReadStatus.Invalid"/> if its
+    /// length exceeds the maximum frame size.
     /// </summary>
     public FrameReadStatus Read(out FrameHeader frame, out ReadOnlyMemory<byte> message)
     {

@@ -21,8 +21,8 @@ namespace Pinyon.Peering.Connections;
 internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
 {
     /// <summary>
-    /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side stops
-    /// reading.
+    /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side
+    /// stops reading.
     /// </summary>
     public static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
 
@@ -181,8 +181,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     }
 
     /// <summary>
-    /// Writes up to <see cref="MaxWriteBytes"/> bytes from the start of <paramref name="bytes"/>. Starts a timeout only if the
-    /// write does not complete synchronously.
+    /// Writes up to <see cref="MaxWriteBytes"/> bytes from the start of <paramref name="bytes"/>. Starts a timeout only
+    /// if the write does not complete synchronously.
     /// </summary>
     private ValueTask WriteWithTimeoutAsync(ReadOnlyMemory<byte> bytes)
     {

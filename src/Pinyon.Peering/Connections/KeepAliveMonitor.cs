@@ -4,8 +4,9 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>Detects an unresponsive member whose TCP connection is still open, by sending keep-alive pings.</summary>
 /// <remarks>
-/// If requests are pending and nothing has been received for half of <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is
-/// sent. If nothing is then received within the full timeout, the connection is closed.
+/// If requests are pending and nothing has been received for half of
+/// <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is sent. If nothing is then received within the full
+/// timeout, the connection is closed.
 /// </remarks>
 internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnectionOptions options)
 {

@@ -1,7 +1,8 @@
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
-/// The error code that a server sends instead of a reply, as the first byte of a <see cref="FrameType.Rejection"/> frame.
+/// The error code that a server sends instead of a reply, as the first byte of a <see cref="FrameType.Rejection"/>
+/// frame.
 /// </summary>
 internal enum RejectionCode : byte
 {

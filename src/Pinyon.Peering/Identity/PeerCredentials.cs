@@ -13,8 +13,8 @@ internal abstract class PeerCredentials(SslStreamCertificateContext localCertifi
     public SslStreamCertificateContext LocalCertificate => localCertificate;
 
     /// <summary>
-    /// Creates the policy with which .NET builds a remote certificate's chain before <see cref="GetVerifiedNames"/> is called.
-    /// The policy trusts only the cluster's CAs.
+    /// Creates the policy with which .NET builds a remote certificate's chain before <see cref="GetVerifiedNames"/> is
+    /// called. The policy trusts only the cluster's CAs.
     /// </summary>
     public X509ChainPolicy CreateChainPolicy()
     {

@@ -27,8 +27,8 @@ internal static class ShellText
     }
 
     /// <summary>
-    /// Returns an entry's value as text for display. A value longer than <see cref="MaxDisplayedBytes"/> is truncated and
-    /// followed by its total length.
+    /// Returns an entry's value as text for display. A value longer than <see cref="MaxDisplayedBytes"/> is truncated
+    /// and followed by its total length.
     /// </summary>
     public static async Task<string> FormatValueAsync(CacheEntry entry, CancellationToken cancellationToken)
     {

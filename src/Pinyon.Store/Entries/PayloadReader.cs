@@ -33,8 +33,8 @@ internal unsafe ref struct PayloadReader
     }
 
     /// <summary>
-    /// Returns the next contiguous run of up to <paramref name="maxLength"/> payload bytes and advances past it. Returns
-    /// an empty span at the end of the payload.
+    /// Returns the next contiguous run of up to <paramref name="maxLength"/> payload bytes and advances past it.
+    /// Returns an empty span at the end of the payload.
     /// </summary>
     public ReadOnlySpan<byte> ReadNext(int maxLength)
     {

@@ -1,8 +1,8 @@
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// The decision of <see cref="AdmissionPolicy"/> between a candidate from the W-TinyLFU window and the main region's next
-/// eviction victim.
+/// The decision of <see cref="AdmissionPolicy"/> between a candidate from the W-TinyLFU window and the main region's
+/// next eviction victim.
 /// </summary>
 internal enum AdmissionDecision
 {

@@ -45,7 +45,8 @@ internal sealed unsafe class FrequencySketch
     private int _incrementsUntilAging = IncrementsPerAging;
 
     /// <summary>
-    /// Creates a sketch that is sized for the given number of cache entries. <see cref="EnsureCapacity"/> enlarges it later.
+    /// Creates a sketch that is sized for the given number of cache entries. <see cref="EnsureCapacity"/> enlarges it
+    /// later.
     /// </summary>
     /// <param name="entries">The expected number of entries in the cache.</param>
     /// <param name="entriesPerBlock">
@@ -91,7 +92,9 @@ internal sealed unsafe class FrequencySketch
         _blockCount = blockCount;
     }
 
-    /// <summary>Returns the estimated number of recent requests for a key, from 0 to <see cref="MaxFrequency"/>.</summary>
+    /// <summary>
+    /// Returns the estimated number of recent requests for a key, from 0 to <see cref="MaxFrequency"/>.
+    /// </summary>
     public int Estimate(uint fingerprint)
     {
         ulong* block = GetBlock(fingerprint);

@@ -9,8 +9,8 @@ namespace Pinyon.Store.Eviction;
 /// </para>
 /// <para>
 /// <see cref="Evict"/> may be called while <see cref="TotalCharge"/> is well below <see cref="Capacity"/>, because
-/// fragmentation can exhaust the pages first. <see cref="TotalCharge"/> may exceed <see cref="Capacity"/> if a single entry
-/// is larger than the capacity, or in a simulator that adds before it evicts.
+/// fragmentation can exhaust the pages first. <see cref="TotalCharge"/> may exceed <see cref="Capacity"/> if a single
+/// entry is larger than the capacity, or in a simulator that adds before it evicts.
 /// </para>
 /// </remarks>
 internal interface IEvictionPolicy

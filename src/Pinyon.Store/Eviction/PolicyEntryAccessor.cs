@@ -14,7 +14,9 @@ namespace Pinyon.Store.Eviction;
 /// <see cref="EntryLayout"/>.
 /// </remarks>
 /// <param name="origin">The base address from which entry references are offsets.</param>
-/// <param name="properties">Computes the charge and key hash, which are not stored at a fixed offset in the entry.</param>
+/// <param name="properties">
+/// Computes the charge and key hash, which are not stored at a fixed offset in the entry.
+/// </param>
 internal readonly unsafe struct PolicyEntryAccessor(byte* origin, IEntryPropertySource properties)
 {
     /// <summary>The exclusive upper bound of the values that fit in an entry's four policy bits.</summary>

@@ -136,8 +136,8 @@ internal sealed class WTinyLfuTuner
     }
 
     /// <summary>
-    /// Returns the index of the configuration with the most hits. Returns the current target, <paramref name="target"/>,
-    /// unless another configuration beats it by more than <paramref name="margin"/> hits.
+    /// Returns the index of the configuration with the most hits. Returns the current target,
+    /// <paramref name="target"/>, unless another configuration beats it by more than <paramref name="margin"/> hits.
     /// </summary>
     private static int FindBest(double[] hits, int target, double margin)
     {

@@ -132,8 +132,8 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
     }
 
     /// <summary>
-    /// Replaces the reference <paramref name="entry"/> in the group with the reference <paramref name="replacement"/>, which
-    /// must have the same key hash.
+    /// Replaces the reference <paramref name="entry"/> in the group with the reference <paramref name="replacement"/>,
+    /// which must have the same key hash.
     /// </summary>
     public void Replace(uint entry, uint replacement, ulong hash)
     {

@@ -366,8 +366,8 @@ internal sealed unsafe class EntryIndex
     }
 
     /// <summary>
-    /// Writes the encoded group <paramref name="directoryEntry"/> to every directory entry of the hash range that contains
-    /// <paramref name="hash"/>.
+    /// Writes the encoded group <paramref name="directoryEntry"/> to every directory entry of the hash range that
+    /// contains <paramref name="hash"/>.
     /// </summary>
     private void Publish(ulong hash, ulong directoryEntry)
     {

@@ -68,7 +68,8 @@ internal sealed class SizeClasses
     public int MaxBlockBytes { get; }
 
     /// <summary>
-    /// The total number of size classes. The classes below <see cref="QuarterSegmentClass"/> hold the main blocks of entries.
+    /// The total number of size classes. The classes below <see cref="QuarterSegmentClass"/> hold the main blocks of
+    /// entries.
     /// </summary>
     public int Count => _blockBytes.Length;
 

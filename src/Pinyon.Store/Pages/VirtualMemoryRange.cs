@@ -8,8 +8,8 @@ namespace Pinyon.Store.Pages;
 /// </summary>
 /// <remarks>
 /// Lock-free readers may access any address in the range at any time, even while the store is being disposed.
-/// <see cref="DecommitAll"/> therefore releases the physical memory but keeps the addresses mapped. Only the finalizer unmaps
-/// the range, once this object is unreachable. Code that uses <see cref="Start"/> must keep this object alive.
+/// <see cref="DecommitAll"/> therefore releases the physical memory but keeps the addresses mapped. Only the finalizer
+/// unmaps the range, once this object is unreachable. Code that uses <see cref="Start"/> must keep this object alive.
 /// </remarks>
 internal sealed unsafe class VirtualMemoryRange : SafeHandle
 {

@@ -168,8 +168,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
     }
 
     /// <summary>
-    /// Replaces <paramref name="entry"/> with the fully written entry <paramref name="replacement"/> for the same key, and
-    /// frees the old entry. The new entry inherits the old entry's position in the eviction policy.
+    /// Replaces <paramref name="entry"/> with the fully written entry <paramref name="replacement"/> for the same key,
+    /// and frees the old entry. The new entry inherits the old entry's position in the eviction policy.
     /// </summary>
     public void Replace(uint entry, uint replacement, ulong hash, long now)
     {

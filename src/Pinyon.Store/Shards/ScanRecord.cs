@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Store.Shards;
 
 /// <summary>
-/// The data that a <see cref="ScanBuffer"/> captures for one entry under the shard's lock, and later passes to the scan's
-/// sink.
+/// The data that a <see cref="ScanBuffer"/> captures for one entry under the shard's lock, and later passes to the
+/// scan's sink.
 /// </summary>
 /// <param name="KeyStart">The offset of the entry's key in the scan's key buffer.</param>
 /// <param name="KeyLength">The length of the key, in bytes.</param>

@@ -44,8 +44,8 @@ internal sealed class SequenceLock
     public uint BeginRead() => Volatile.Read(ref _value);
 
     /// <summary>
-    /// Returns true if the sequence number still equals <paramref name="startSequence"/>, which means that no write has started
-    /// or finished since <see cref="BeginRead"/> returned that number.
+    /// Returns true if the sequence number still equals <paramref name="startSequence"/>, which means that no write has
+    /// started or finished since <see cref="BeginRead"/> returned that number.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsUnchanged(uint startSequence)

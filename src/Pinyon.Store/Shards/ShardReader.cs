@@ -86,7 +86,9 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="sink">Receives the value.</param>
     /// <param name="target">The buffer that the sink returned in an earlier attempt, if any.</param>
-    /// <param name="previousInfo">The metadata that was passed to the sink when it returned <paramref name="target"/>.</param>
+    /// <param name="previousInfo">
+    /// The metadata that was passed to the sink when it returned <paramref name="target"/>.
+    /// </param>
     /// <param name="hasReserved">
     /// Whether an earlier attempt has called <see cref="IEntrySink.Reserve"/>, so that <paramref name="target"/> and
     /// <paramref name="previousInfo"/> are valid.

@@ -139,7 +139,9 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     /// Commits a completely filled uncommitted entry: writes its metadata and adds it to the index, replacing the key's
     /// current entry or tombstone.
     /// </summary>
-    /// <param name="uncommitted">The entry to commit. It stays uncommitted if there is no space for it in the index.</param>
+    /// <param name="uncommitted">
+    /// The entry to commit. It stays uncommitted if there is no space for it in the index.
+    /// </param>
     /// <param name="replaces">Whether the key currently has an entry or a tombstone.</param>
     /// <param name="key">The entry's key.</param>
     /// <param name="options">The entry's version, flags and expiration.</param>

@@ -8,7 +8,9 @@ namespace Pinyon.Store.Shards;
 /// <summary>Frees space in one shard before a write, by compacting fragmented pages and evicting entries.</summary>
 /// <param name="registry">The shard's entries and the data structures that track them.</param>
 /// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
-/// <param name="readBuffer">The buffered reads, which are applied to the eviction policy before it selects a victim.</param>
+/// <param name="readBuffer">
+/// The buffered reads, which are applied to the eviction policy before it selects a victim.
+/// </param>
 internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequence, ReadBuffer readBuffer)
 {
     // Space is freed before anything is written. TryMakeSpace evicts until the new entry's blocks and index position

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Store.Tracking;
 
 /// <summary>
-/// One stripe of a <see cref="ReadBuffer"/>: a ring buffer of the recent reads of one thread, or of all threads that share
-/// the last stripe. The struct is padded to avoid false sharing.
+/// One stripe of a <see cref="ReadBuffer"/>: a ring buffer of the recent reads of one thread, or of all threads that
+/// share the last stripe. The struct is padded to avoid false sharing.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Size = 1024)]
 internal unsafe struct ReadBufferStripe

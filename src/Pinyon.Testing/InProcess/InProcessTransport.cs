@@ -68,8 +68,8 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
     /// that direction.
     /// </summary>
     /// <remarks>
-    /// Affects only nodes whose transport was created by <see cref="CreateSender"/>, because other requests have no known
-    /// sender.
+    /// Affects only nodes whose transport was created by <see cref="CreateSender"/>, because other requests have no
+    /// known sender.
     /// </remarks>
     public void SetLink(Member from, Member to, InProcessLinkState link) => SetLink((from.Address, to.Address), link);
 

@@ -29,7 +29,9 @@ internal sealed class VirtualTimeContext : SynchronizationContext
 
     /// <summary>Runs <paramref name="main"/> to completion on the calling thread, and rethrows its exception.</summary>
     /// <param name="time">The virtual clock that all simulated code uses.</param>
-    /// <param name="timeout">The maximum virtual time that <paramref name="main"/> may take before the run fails.</param>
+    /// <param name="timeout">
+    /// The maximum virtual time that <paramref name="main"/> may take before the run fails.
+    /// </param>
     /// <param name="main">The asynchronous code to run.</param>
     /// <exception cref="InvalidOperationException">
     /// The code continued on another thread, deadlocked, or exceeded <paramref name="timeout"/>.

@@ -307,7 +307,9 @@ internal sealed class ClusterView
         return index >= 0 ? _links[index] : LiteMemberLinks.FirstOrDefault(link => link.Member.Name == name);
     }
 
-    /// <summary>Returns the read lease under which the sender of a request may add the results to its near cache.</summary>
+    /// <summary>
+    /// Returns the read lease under which the sender of a request may add the results to its near cache.
+    /// </summary>
     /// <returns>
     /// The lease, or null if the sender is unknown or has a different ring checksum, or if the request was redirected
     /// or addresses this node as a fallback node.

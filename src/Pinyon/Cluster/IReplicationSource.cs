@@ -26,8 +26,8 @@ internal interface IReplicationSource
 
     /// <summary>
     /// Schedules a resync of <paramref name="slots"/> to the owners that they have now, because the member that was due
-    /// to receive the resync has left the cluster. Only entries with a version of at least <paramref name="minVersion"/> are
-    /// sent.
+    /// to receive the resync has left the cluster. Only entries with a version of at least
+    /// <paramref name="minVersion"/> are sent.
     /// </summary>
     void Redirect(SlotSet slots, ulong minVersion);
 

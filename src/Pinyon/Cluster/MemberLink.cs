@@ -92,8 +92,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public ulong RunId { get; set; }
 
     /// <summary>
-    /// The set of ownerless slots (<see cref="ImportRequest.OwnerlessSlots"/>) that this node last reported to the member, or null
-    /// if none was reported.
+    /// The set of ownerless slots (<see cref="ImportRequest.OwnerlessSlots"/>) that this node last reported to the
+    /// member, or null if none was reported.
     /// </summary>
     public SlotSet? ReportedOwnerlessSlots { get; set; }
 

@@ -375,7 +375,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         // Do this before publishing, so that broadcasts never skip a departed member that still serves slots.
         lock (_retiredLinksLock) _retiredLinks.AddRange(departed);
         Volatile.Write(ref _current, after);
-        // This is also the full fence that SlotWriteBarrier needs between publishing the view and reading the write counts.
+        // This is also the full fence that SlotWriteBarrier needs between publishing the view and reading the write
+        // counts.
         Interlocked.Increment(ref _changeCount);
         SlotSet lostSlots = before.ServedSlots - after.ServedSlots;
         await WriteBarrier.DrainAsync(lostSlots);

@@ -58,8 +58,8 @@ internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, IN
     }
 
     /// <summary>
-    /// Logs periodically while <paramref name="importingSlots"/> slots are still being imported, and once more when the import
-    /// is complete. Call it about once per second.
+    /// Logs periodically while <paramref name="importingSlots"/> slots are still being imported, and once more when the
+    /// import is complete. Call it about once per second.
     /// </summary>
     public void LogImportProgress(long importingSlots)
     {

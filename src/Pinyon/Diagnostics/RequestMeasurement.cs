@@ -52,8 +52,8 @@ internal sealed class RequestMeasurement : IDisposable
     public string? TraceParent => _activity is { IdFormat: ActivityIdFormat.W3C } ? _activity.Id : null;
 
     /// <summary>
-    /// Awaits <paramref name="request"/>, records its result as named by <paramref name="getResultTag"/> or its failure,
-    /// and disposes this measurement.
+    /// Awaits <paramref name="request"/>, records its result as named by <paramref name="getResultTag"/> or its
+    /// failure, and disposes this measurement.
     /// </summary>
     public ValueTask<T> CompleteAsync<T>(ValueTask<T> request, Func<T, string> getResultTag)
     {

@@ -36,7 +36,8 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public static long ToAbsolute(long remaining, long now) => remaining == 0 ? 0 : SaturatingAdd(now, remaining);
 
     /// <summary>
-    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. A moment of 0 means "never" and returns 0.
+    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. A moment of 0 means "never" and
+    /// returns 0.
     /// </summary>
     public static long ToRemaining(long absoluteTime, long now) => absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);
 

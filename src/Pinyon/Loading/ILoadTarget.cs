@@ -1,8 +1,8 @@
 namespace Pinyon.Loading;
 
 /// <summary>
-/// The storage that read-through loading checks and fills. All methods except <see cref="LookupStale"/> are called under
-/// the key's stripe lock.
+/// The storage that read-through loading checks and fills. All methods except <see cref="LookupStale"/> are called
+/// under the key's stripe lock.
 /// </summary>
 internal interface ILoadTarget
 {

@@ -8,8 +8,8 @@ internal sealed class LoadLimiter(int limit)
     private int _activeCount;
 
     /// <summary>
-    /// Requests a permit, and invokes the callback in <paramref name="waiter"/> once the permit is granted. That happens
-    /// synchronously if a permit is free.
+    /// Requests a permit, and invokes the callback in <paramref name="waiter"/> once the permit is granted. That
+    /// happens synchronously if a permit is free.
     /// </summary>
     public void Acquire(LinkedListNode<Action> waiter)
     {

@@ -38,7 +38,9 @@ internal sealed class LoaderInvocation
     /// <param name="time">The time source for the load timeout.</param>
     /// <param name="flights">The flights whose keys are loaded.</param>
     /// <param name="isRefresh">Whether this is a background refresh of entries that are still being served.</param>
-    /// <param name="onCompleted">The completion callback, invoked once with one result per flight, in the same order.</param>
+    /// <param name="onCompleted">
+    /// The completion callback, invoked once with one result per flight, in the same order.
+    /// </param>
     public LoaderInvocation(
         LoaderInvoker loader,
         LoadLimiter limiter,

@@ -4,8 +4,8 @@ using Pinyon.Routing;
 namespace Pinyon.Messages;
 
 /// <summary>
-/// The message that the source of a slot migration sends to the target (<see cref="PeerOperation.MigrateSlots"/>). It either
-/// offers slots, or transfers their ownership once the target has all their entries.
+/// The message that the source of a slot migration sends to the target (<see cref="PeerOperation.MigrateSlots"/>). It
+/// either offers slots, or transfers their ownership once the target has all their entries.
 /// </summary>
 /// <param name="Slots">The slots that are offered or transferred.</param>
 /// <param name="Sender">The name of the source node.</param>

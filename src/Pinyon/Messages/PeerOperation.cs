@@ -9,8 +9,8 @@ internal enum PeerOperation : byte
     Get,
 
     /// <summary>
-    /// Looks up keys and loads the missing ones, waiting for the loads for up to <see cref="PeerHeader.WaitMilliseconds"/>
-    /// milliseconds.
+    /// Looks up keys and loads the missing ones, waiting for the loads for up to
+    /// <see cref="PeerHeader.WaitMilliseconds"/> milliseconds.
     /// </summary>
     Load,
 
@@ -90,24 +90,24 @@ internal enum PeerOperation : byte
     Publish,
 
     /// <summary>
-    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds. The single
-    /// item's <see cref="PeerItem.ExpectedVersion"/> is the version that the sender cannot use. <see cref="PeerStatus.Found"/>
-    /// means that a different version is now cached, and <see cref="PeerStatus.NotFound"/> means that the sender should
-    /// retry.
+    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds. The
+    /// single item's <see cref="PeerItem.ExpectedVersion"/> is the version that the sender cannot use.
+    /// <see cref="PeerStatus.Found"/> means that a different version is now cached, and
+    /// <see cref="PeerStatus.NotFound"/> means that the sender should retry.
     /// </summary>
     AcquireLoadLease,
 
     /// <summary>
     /// Renews a load lease while the sender's factory is running. The single item carries the lease token in
-    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but
-    /// may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its
+    /// timeout but may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
     /// </summary>
     RenewLoadLease,
 
     /// <summary>
     /// Releases a load lease without storing a value. The single item carries the entry's tags, and the lease token in
-    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation occurred
-    /// during the load.
+    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation
+    /// occurred during the load.
     /// </summary>
     ReleaseLoadLease,
 

@@ -186,8 +186,8 @@ internal static class PeerOperations
         Urgent = 1 << 5,
 
         /// <summary>
-        /// The operation may wait for a load for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds, and the sender can
-        /// cancel the wait.
+        /// The operation may wait for a load for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds, and the
+        /// sender can cancel the wait.
         /// </summary>
         WaitsForLoads = 1 << 6,
     }

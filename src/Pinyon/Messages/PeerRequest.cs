@@ -12,9 +12,9 @@ internal sealed record PeerRequest(
     PeerItem[] Items)
 {
     /// <summary>
-    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before the sender
-    /// stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two attempts suffice
-    /// unless a system clock is being adjusted.
+    /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before
+    /// the sender stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two
+    /// attempts suffice unless a system clock is being adjusted.
     /// </summary>
     public const int MaxDeadlineRejections = 4;
 

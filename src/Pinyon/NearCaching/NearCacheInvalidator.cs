@@ -12,7 +12,9 @@ namespace Pinyon.NearCaching;
 /// </summary>
 /// <param name="group">The group's name.</param>
 /// <param name="table">Tracks which members have which keys in their near caches.</param>
-/// <param name="changeCounters">The per-key change counters, which invalidate objects in this node's own L1 cache.</param>
+/// <param name="changeCounters">
+/// The per-key change counters, which invalidate objects in this node's own L1 cache.
+/// </param>
 /// <param name="views">The source of the current cluster view and the granted read leases.</param>
 /// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class NearCacheInvalidator(

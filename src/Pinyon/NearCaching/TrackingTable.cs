@@ -140,7 +140,9 @@ internal sealed class TrackingTable
     /// Marks the end of a write, whether applied or abandoned, and allows near-cache grants for the key again.
     /// </summary>
     /// <param name="keyHash">The hash of the key.</param>
-    /// <param name="invalidatedHolders">A bit mask of the lease holders whose near-cache entries were invalidated.</param>
+    /// <param name="invalidatedHolders">
+    /// A bit mask of the lease holders whose near-cache entries were invalidated.
+    /// </param>
     public void EndWrite(ulong keyHash, ulong invalidatedHolders)
     {
         Stripe stripe = GetStripe(keyHash);
@@ -178,7 +180,9 @@ internal sealed class TrackingTable
     }
 
     /// <summary>Marks the end of a group-wide write, and allows near-cache grants again.</summary>
-    /// <param name="invalidatedHolders">A bit mask of the lease holders whose near-cache entries were all invalidated.</param>
+    /// <param name="invalidatedHolders">
+    /// A bit mask of the lease holders whose near-cache entries were all invalidated.
+    /// </param>
     public void EndWriteAll(ulong invalidatedHolders)
     {
         foreach (Stripe stripe in _stripes)

@@ -12,8 +12,8 @@ using Pinyon.Timing;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// Invalidates many entries of a group at once by raising invalidation watermarks. <see cref="InvalidationSweeper"/> frees their
-/// memory later.
+/// Invalidates many entries of a group at once by raising invalidation watermarks. <see cref="InvalidationSweeper"/>
+/// frees their memory later.
 /// </summary>
 /// <remarks>
 /// Entries are invalidated when the group is cleared on any member, when one of their tags is removed, or when this
@@ -44,8 +44,8 @@ internal sealed class GroupInvalidator(
     private readonly List<(SlotSet Slots, ulong Version)> _migratedSlots = [];
 
     /// <summary>
-    /// The slots in <see cref="_migratedSlots"/> that this node fully owned before the migration, so that the new owner has
-    /// received all their entries.
+    /// The slots in <see cref="_migratedSlots"/> that this node fully owned before the migration, so that the new owner
+    /// has received all their entries.
     /// </summary>
     private SlotSet _fullyMigratedSlots = SlotSet.Empty;
 

@@ -11,7 +11,9 @@ internal static class WriteRules
 {
     /// <summary>Returns whether the item's write condition holds for the current entry.</summary>
     /// <param name="item">The item that carries the condition and the expected version.</param>
-    /// <param name="visibleVersion">The entry's version as callers see it, or 0 if the key has no visible entry.</param>
+    /// <param name="visibleVersion">
+    /// The entry's version as callers see it, or 0 if the key has no visible entry.
+    /// </param>
     public static bool IsConditionMet(in PeerItem item, ulong visibleVersion) => item.When switch
     {
         Condition.Always => true,

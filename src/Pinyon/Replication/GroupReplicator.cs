@@ -254,7 +254,9 @@ internal sealed class GroupReplicator(
     }
 
     /// <summary>The combined outcome of one write on all of its replicas.</summary>
-    /// <param name="ConflictingVersion">The highest conflicting version that any replica has, or 0 if there is none.</param>
+    /// <param name="ConflictingVersion">
+    /// The highest conflicting version that any replica has, or 0 if there is none.
+    /// </param>
     /// <param name="HasViewMismatch">
     /// Whether a replica rejected the write because it has a different view, so the write must be retried.
     /// </param>

@@ -7,7 +7,9 @@ namespace Pinyon.Requests;
 /// The destination of a request item: a known member, a member outside this node's view, or this node itself.
 /// </summary>
 /// <param name="Link">The link to a known member, or null if the target is an unknown member or this node.</param>
-/// <param name="UnknownMember">A member that a redirect named but that is not in this node's view; otherwise null.</param>
+/// <param name="UnknownMember">
+/// A member that a redirect named but that is not in this node's view; otherwise null.
+/// </param>
 /// <param name="IsFinal">
 /// Whether the request follows a redirect, so that the target must serve it even if its own view names another owner.
 /// </param>

@@ -35,8 +35,8 @@ internal sealed class HybridClock
 
     /// <summary>
     /// How far a remote reading may be ahead of the local wall clock and still be accepted, in milliseconds (one day
-    /// and one minute). This limit exceeds <see cref="MaxLeadMilliseconds"/> so that two members whose wall clocks differ by less
-    /// than a minute always accept each other's readings.
+    /// and one minute). This limit exceeds <see cref="MaxLeadMilliseconds"/> so that two members whose wall clocks
+    /// differ by less than a minute always accept each other's readings.
     /// </summary>
     private const ulong MaxAcceptedLeadMilliseconds = MaxLeadMilliseconds + MaxSkewMilliseconds;
 

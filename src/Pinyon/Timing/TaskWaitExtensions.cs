@@ -4,8 +4,8 @@ namespace Pinyon.Timing;
 internal static class TaskWaitExtensions
 {
     /// <summary>
-    /// Waits up to <paramref name="timeout"/> for a task to complete. Does not throw if the task fails or the wait times
-    /// out.
+    /// Waits up to <paramref name="timeout"/> for a task to complete. Does not throw if the task fails or the wait
+    /// times out.
     /// </summary>
     /// <returns>True if the task has completed, successfully or not.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled before the task completed.</exception>

@@ -1,6 +1,8 @@
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Tests <see cref="CacheGroup.OpenReadAsync"/> on a node that was created without a host or a transport.</summary>
+/// <summary>
+/// Tests <see cref="CacheGroup.OpenReadAsync"/> on a node that was created without a host or a transport.
+/// </summary>
 public sealed class CacheEntryStreamTests : IAsyncDisposable
 {
     private readonly PinyonNode _node = new(new PinyonNodeOptions { Name = "alone", MemoryBytes = 64 << 20 });

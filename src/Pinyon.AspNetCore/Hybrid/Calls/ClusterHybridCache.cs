@@ -12,7 +12,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Pinyon's implementation of <see cref="HybridCache"/>, with an in-process L1 cache and the cluster as L2. This class
-/// serves L1 hits itself, and delegates all other calls to <see cref="HybridCacheReader"/> and <see cref="HybridCacheWriter"/>.
+/// serves L1 hits itself, and delegates all other calls to <see cref="HybridCacheReader"/> and
+/// <see cref="HybridCacheWriter"/>.
 /// </summary>
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {

@@ -9,7 +9,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Runs the factory for one missing key: acquires the key's load lease from the owner, renews the lease while the
-/// factory runs, and stores the result with the lease. The owner's side of this protocol is <see cref="LoadLeaseTable"/>.
+/// factory runs, and stores the result with the lease. The owner's side of this protocol is
+/// <see cref="LoadLeaseTable"/>.
 /// </summary>
 /// <param name="flight">The single flight through which this instance's callers wait for the result.</param>
 /// <param name="factory">The factory of the caller that started the flight.</param>

@@ -91,8 +91,8 @@ internal sealed class DeferredReplyStore(TimeProvider time) : IDisposable
 
     /// <summary>Makes space by evicting the oldest reply of the connection that has the most stored replies.</summary>
     /// <returns>
-    /// False if no connection has at least two more replies than <paramref name="connectionKey"/>, in which case nothing is
-    /// evicted.
+    /// False if no connection has at least two more replies than <paramref name="connectionKey"/>, in which case
+    /// nothing is evicted.
     /// </returns>
     private bool TryEvictLocked(object connectionKey)
     {

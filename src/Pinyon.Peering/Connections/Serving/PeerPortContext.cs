@@ -6,7 +6,9 @@ namespace Pinyon.Peering.Connections.Serving;
 
 /// <summary>The services and counters that all incoming connections of one peer port share.</summary>
 /// <param name="Handler">Executes the requests.</param>
-/// <param name="DeferredReplies">Stores replies that are too large for a peer connection until they are fetched.</param>
+/// <param name="DeferredReplies">
+/// Stores replies that are too large for a peer connection until they are fetched.
+/// </param>
 /// <param name="Logger">Receives log messages about closed connections and failed requests.</param>
 /// <param name="Time">The clock for all timeouts.</param>
 internal sealed record PeerPortContext(IPeerHandler Handler, DeferredReplyStore DeferredReplies, ILogger Logger, TimeProvider Time)

@@ -79,8 +79,8 @@ internal sealed class ServerConnection : IDisposable
     public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
 
     /// <summary>
-    /// Processes <paramref name="count"/> bytes that the driver has received into <see cref="ReceiveBuffer"/>, and handles each
-    /// complete request.
+    /// Processes <paramref name="count"/> bytes that the driver has received into <see cref="ReceiveBuffer"/>, and
+    /// handles each complete request.
     /// </summary>
     /// <returns>False if the connection has closed.</returns>
     public bool Receive(int count)

@@ -8,7 +8,8 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// Most continuations immediately send their next request, so running them inline lets requests stay batched and avoids
 /// a thread switch for each. However, a continuation can run arbitrary code. If a batch takes longer than a few thread
 /// switches would, the remaining continuations move to the thread pool. If a continuation blocks,
-/// <see cref="ReadLoopWatchdog"/> abandons this loop and starts a new reading thread, so that other callers are not delayed.
+/// <see cref="ReadLoopWatchdog"/> abandons this loop and starts a new reading thread, so that other callers are not
+/// delayed.
 /// </remarks>
 /// <param name="watchdog">Detects a continuation that blocks.</param>
 /// <param name="startReplacement">Starts a replacement reading thread.</param>
@@ -23,8 +24,8 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
     private long _state = Reading;
 
     /// <summary>
-    /// The number of batches that this loop has started to complete. <see cref="ReadLoopWatchdog"/> uses it to detect whether
-    /// the connection is active.
+    /// The number of batches that this loop has started to complete. <see cref="ReadLoopWatchdog"/> uses it to detect
+    /// whether the connection is active.
     /// </summary>
     public long BatchCount { get; private set; }
 

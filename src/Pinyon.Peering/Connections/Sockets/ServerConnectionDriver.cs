@@ -4,8 +4,8 @@ using Pinyon.Peering.Connections.Serving;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// Drives a <see cref="ServerConnection"/> over a socket: a dedicated thread reads the requests and executes most of them
-/// inline.
+/// Drives a <see cref="ServerConnection"/> over a socket: a dedicated thread reads the requests and executes most of
+/// them inline.
 /// </summary>
 internal sealed class ServerConnectionDriver : IDisposable
 {

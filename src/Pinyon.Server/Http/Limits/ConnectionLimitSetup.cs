@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// Configures Kestrel to limit the number of client connections with a <see cref="ClientConnectionLimiter"/>, and to limit each
-/// connection's socket send buffer.
+/// Configures Kestrel to limit the number of client connections with a <see cref="ClientConnectionLimiter"/>, and to
+/// limit each connection's socket send buffer.
 /// </summary>
 internal static class ConnectionLimitSetup
 {

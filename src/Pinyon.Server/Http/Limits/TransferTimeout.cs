@@ -8,7 +8,8 @@ namespace Pinyon.Server.Http.Limits;
 internal static class TransferTimeout
 {
     /// <summary>
-    /// The minimum transfer rate that a client must sustain after the initial <see cref="GracePeriod"/>, in bytes per second.
+    /// The minimum transfer rate that a client must sustain after the initial <see cref="GracePeriod"/>, in bytes per
+    /// second.
     /// </summary>
     private const long MinBytesPerSecond = 1 << 20;
 

@@ -82,7 +82,9 @@ internal static class HttpResponses
     /// permission, as RFC 6750 specifies.
     /// </summary>
     /// <param name="context">The HTTP request and response.</param>
-    /// <param name="granted">The permissions of the request's token, or null if the token is missing or unknown.</param>
+    /// <param name="granted">
+    /// The permissions of the request's token, or null if the token is missing or unknown.
+    /// </param>
     /// <param name="requiredPermission">The permission that the request requires.</param>
     public static Task WriteAccessDeniedAsync(HttpContext context, ClientPermissions? granted, ClientPermissions requiredPermission)
     {

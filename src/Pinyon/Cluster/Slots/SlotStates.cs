@@ -126,7 +126,9 @@ internal sealed class SlotStates
     /// </summary>
     /// <param name="slots">The slot table of the next view.</param>
     /// <param name="self">This node's index in that table, or a negative number if it owns no slots.</param>
-    /// <param name="displaced">The slots for which this node becomes a spare replica (see <see cref="SpareSlots"/>).</param>
+    /// <param name="displaced">
+    /// The slots for which this node becomes a spare replica (see <see cref="SpareSlots"/>).
+    /// </param>
     public SlotStates WithSlotTable(SlotTable slots, int self, SlotSet displaced)
     {
         SlotSet assigned = slots.SlotsAtRank(self, rank: 0);

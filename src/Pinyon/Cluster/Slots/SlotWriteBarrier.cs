@@ -42,7 +42,9 @@ internal sealed class SlotWriteBarrier
     /// Registers an in-flight write to the slot. Read the cluster view only after this call, and call
     /// <see cref="Exit"/> exactly once when the write finishes.
     /// </summary>
-    /// <returns>The slot's current epoch, to be passed to <see cref="IsCurrentEpoch"/> and <see cref="Exit"/>.</returns>
+    /// <returns>
+    /// The slot's current epoch, to be passed to <see cref="IsCurrentEpoch"/> and <see cref="Exit"/>.
+    /// </returns>
     public int Enter(int slot) => GetEpoch(Interlocked.Increment(ref _slots[slot]));
 
     /// <summary>

@@ -12,8 +12,8 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     // transfer is waiting. Otherwise, the oldest transfer that is slower than MinBytesPerSecond is aborted.
 
     /// <summary>
-    /// The minimum transfer rate in bytes per second. It is enforced after <see cref="RateGracePeriod"/>, and only while other
-    /// transfers are waiting.
+    /// The minimum transfer rate in bytes per second. It is enforced after <see cref="RateGracePeriod"/>, and only
+    /// while other transfers are waiting.
     /// </summary>
     private const long MinBytesPerSecond = 1 << 20;
 

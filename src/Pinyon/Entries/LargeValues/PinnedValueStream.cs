@@ -32,8 +32,8 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     }
 
     /// <summary>
-    /// This stream's node in the list of pinned streams that <see cref="LargeValueReader"/> maintains, or null if the stream
-    /// is not listed.
+    /// This stream's node in the list of pinned streams that <see cref="LargeValueReader"/> maintains, or null if the
+    /// stream is not listed.
     /// </summary>
     public LinkedListNode<PinnedValueStream>? ListNode { get; set; }
 

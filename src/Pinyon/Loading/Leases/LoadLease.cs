@@ -6,7 +6,9 @@ namespace Pinyon.Loading.Leases;
 /// The load lease of one key: the lease tokens that have been granted to callers, and their expiration times. Callers
 /// must hold <see cref="Lock"/>, and pass in the current time.
 /// </summary>
-/// <param name="loadTimeout">The load timeout in milliseconds, after which a second caller may be granted a token.</param>
+/// <param name="loadTimeout">
+/// The load timeout in milliseconds, after which a second caller may be granted a token.
+/// </param>
 internal sealed class LoadLease(long loadTimeout)
 {
     // A lease token is the version that the loaded entry will have. The next caller gets a token when the previous

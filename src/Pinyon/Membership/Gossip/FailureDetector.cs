@@ -50,8 +50,8 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
     public long? NextProbeAt => _probe is null && _relays.Count == 0 ? _nextProbeAt : null;
 
     /// <summary>
-    /// Adds <paramref name="delta"/> to the local health multiplier, within the range 1 to 8. A positive value records a
-    /// sign that this node is unhealthy, and a negative value records a success.
+    /// Adds <paramref name="delta"/> to the local health multiplier, within the range 1 to 8. A positive value records
+    /// a sign that this node is unhealthy, and a negative value records a success.
     /// </summary>
     public void AdjustLocalHealth(int delta) => LocalHealthMultiplier = Math.Clamp(LocalHealthMultiplier + delta, 1, GossipParameters.MaxLocalHealthMultiplier);
 

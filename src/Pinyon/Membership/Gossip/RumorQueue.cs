@@ -24,8 +24,9 @@ internal sealed class RumorQueue(MemberTable table)
     }
 
     /// <summary>
-    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="byteBudget"/> is used up,
-    /// and counts their transmission. Discards rumors that are superseded or have reached the retransmission limit.
+    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="byteBudget"/> is
+    /// used up, and counts their transmission. Discards rumors that are superseded or have reached the retransmission
+    /// limit.
     /// </summary>
     public void FillMessage(List<Rumor> rumors, int byteBudget)
     {

@@ -13,7 +13,8 @@ internal sealed class MigrationPlan
     private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// For each slot, the one-based index of its migration in <see cref="Migrations"/>, or 0 if the slot is not migrating.
+    /// For each slot, the one-based index of its migration in <see cref="Migrations"/>, or 0 if the slot is not
+    /// migrating.
     /// </summary>
     private readonly ushort[] _migrationIndexes = new ushort[KeySlot.Count];
 

@@ -1,6 +1,8 @@
 namespace Pinyon.Migration.Transfer;
 
-/// <summary>The result of one round of a <see cref="BackgroundWorkLoop"/>, which determines when the next round runs.</summary>
+/// <summary>
+/// The result of one round of a <see cref="BackgroundWorkLoop"/>, which determines when the next round runs.
+/// </summary>
 internal enum WorkRoundResult
 {
     /// <summary>No work remains. The loop stops until it is woken.</summary>

@@ -26,7 +26,8 @@ internal sealed class GrantedLease
     /// <summary>Creates the record for a member that has not been granted a read lease yet.</summary>
     /// <param name="holderName">The name of the member that holds the lease.</param>
     /// <param name="index">
-    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in <see cref="HolderBit"/>.
+    /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in
+    /// <see cref="HolderBit"/>.
     /// </param>
     public GrantedLease(string holderName, int index)
     {

@@ -41,8 +41,8 @@ internal sealed class HeldLease(ulong ringChecksum, ulong number, long id)
     public bool IsRenewalDue(long now) => now >= Volatile.Read(ref _renewAt);
 
     /// <summary>
-    /// Returns true if a near-cache entry under this lease was read within the last <see cref="ReadLeaseTimes.IdleTimeout"/>
-    /// milliseconds.
+    /// Returns true if a near-cache entry under this lease was read within the last
+    /// <see cref="ReadLeaseTimes.IdleTimeout"/> milliseconds.
     /// </summary>
     public bool WasRecentlyUsed(long now) => now - Volatile.Read(ref _usedAt) < ReadLeaseTimes.IdleTimeout;
 

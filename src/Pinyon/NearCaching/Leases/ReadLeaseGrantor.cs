@@ -42,8 +42,8 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     }
 
     /// <summary>
-    /// Returns the unexpired read leases of the members whose bits are set in <paramref name="holderMask"/>. These members
-    /// may be serving near-cache entries now.
+    /// Returns the unexpired read leases of the members whose bits are set in <paramref name="holderMask"/>. These
+    /// members may be serving near-cache entries now.
     /// </summary>
     public IReadOnlyList<GrantedLease> GetActiveLeases(ulong holderMask, long now) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0 && lease.IsActive(now));
@@ -57,7 +57,9 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
         foreach (GrantedLease lease in Volatile.Read(ref _leases)) lease.Renumber(clock.Next());
     }
 
-    /// <summary>Starts or renews <paramref name="lease"/> if <paramref name="request"/> asks for a read lease.</summary>
+    /// <summary>
+    /// Starts or renews <paramref name="lease"/> if <paramref name="request"/> asks for a read lease.
+    /// </summary>
     /// <param name="lease">The sender's read lease, or null if the sender may not cache the results.</param>
     /// <param name="request">A request from another member.</param>
     public void BeginRequest(GrantedLease? lease, PeerRequest request)
