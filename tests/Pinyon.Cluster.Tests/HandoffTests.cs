@@ -14,7 +14,7 @@ public sealed class HandoffTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Tier", "full"])]
     [InlineData(true)]
     public async Task Nodes_RestartedOneAfterTheOther_LoseNothing(bool gossips)
     {

@@ -22,6 +22,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task HotKeys_WhileANodeIsFrozen_AreLinearizable()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--request-timeout", "1s");

@@ -59,6 +59,7 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Node_FrozenUnderLoad_CostsNoRequestAndNoAcknowledgedKey()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync();

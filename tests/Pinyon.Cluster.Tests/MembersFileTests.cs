@@ -19,6 +19,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
     private string List => Path.Combine(_directory.FullName, "members");
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Member_TakenOffTheListAndPutBackUnderLoad_NothingIsStaleAndNothingHangs()
     {
         await using LocalCluster cluster = await LocalCluster.StartWithFileAsync(List);

@@ -46,7 +46,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Fact]
-    [Trait("Tier", "integration")]
+    [Trait("Tier", "full")]
     public async Task Seeds_InAnotherProcess_GiveTheSameTrace()
     {
         string[] command = ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--threads"];

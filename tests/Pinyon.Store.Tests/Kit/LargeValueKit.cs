@@ -101,7 +101,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         using UncommittedEntry draft = Begin(store, "key", 10);
         draft.Append("123456789"u8);
 
-        Should.Throw<ArgumentException>(() => store.Write(draft, default, 0)).Message.ShouldStartWith("1 bytes");
+        Should.Throw<ArgumentException>(() => store.Write(draft, default, 0)).Message.ShouldContain(": 1 bytes");
         Should.Throw<ArgumentOutOfRangeException>(() => draft.Append("12"u8));
         Should.Throw<ArgumentOutOfRangeException>(() => draft.Advance(2));
         draft.Append("0"u8);

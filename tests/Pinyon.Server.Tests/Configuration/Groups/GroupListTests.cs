@@ -52,7 +52,9 @@ public sealed class GroupListTests
     [InlineData("a;midpoint-old-time=25h", "midpoint-old-time must be zero to a day, and is 25h")]
     [InlineData("a;query=SELECT @key", "query needs a database in from")]
     [InlineData("a;connection-env=PATH", "connection-env needs from=postgres or mysql")]
-    [InlineData("a=sqlite:db;query='@key'", "query needs @key without quotes, as in SELECT v FROM t WHERE k = @key")]
+    [InlineData(
+        "a=sqlite:db;query='@key'", "query needs @key without quotes, as in SELECT v FROM t WHERE k = @key",
+        Traits = ["Tier", "integration"])]   // loads the SQLite library of the system
     [InlineData("a=mysql;query=@key;connection-file=none", "connection-file names 'none', which does not exist")]
     [InlineData("{\"a\": ", "is not JSON: the mistake is in line 1", "")]
     public void Parse_OneMistake_IsTold(string text, string problem, string group = "(group 'a') ") =>
