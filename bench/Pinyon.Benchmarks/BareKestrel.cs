@@ -4,16 +4,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>Kestrel that answers everything with the same bytes: what HTTP itself costs.</summary>
+/// <summary>A Kestrel server that sends a constant response, to measure the cost of HTTP without a cache.</summary>
 internal static class BareKestrel
 {
-    /// <summary>As many as the load generator's usual answer has: <c>{"key-12345": "…100 bytes…"}</c>.</summary>
-    private const int AnswerBytes = 117;
-
-    public static Task RunAsync(int port)
+    public static Task RunAsync(int port, int responseBytes)
     {
-        var answer = new byte[AnswerBytes];
-        Array.Fill(answer, (byte)' ');
+        var body = new byte[responseBytes];
+        Array.Fill(body, (byte)' ');
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel =>
@@ -22,14 +19,14 @@ internal static class BareKestrel
             kestrel.ListenLocalhost(port);
         });
         WebApplication app = builder.Build();
-        app.Run(context => AnswerAsync(context, answer));
+        app.Run(context => RespondAsync(context, body));
         return app.RunAsync();
     }
 
-    private static async Task AnswerAsync(HttpContext context, byte[] answer)
+    private static async Task RespondAsync(HttpContext context, byte[] body)
     {
         context.Response.ContentType = "application/json; charset=utf-8";
-        context.Response.ContentLength = answer.Length;
-        await context.Response.BodyWriter.WriteAsync(answer, context.RequestAborted);
+        context.Response.ContentLength = body.Length;
+        await context.Response.BodyWriter.WriteAsync(body, context.RequestAborted);
     }
 }

@@ -2,7 +2,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>Copies a value into a buffer that is long enough.</summary>
+/// <summary>Receives a value from the store in a buffer that the caller has made large enough.</summary>
 internal readonly ref struct BufferSink(Span<byte> buffer) : IEntrySink
 {
     private readonly Span<byte> _buffer = buffer;
@@ -11,6 +11,6 @@ internal readonly ref struct BufferSink(Span<byte> buffer) : IEntrySink
 
     public void Commit(scoped in EntryInfo info)
     {
-        // The bytes are where they were wanted.
+        // The store has already copied the value into the buffer.
     }
 }

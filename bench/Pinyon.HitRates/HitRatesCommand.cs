@@ -81,12 +81,6 @@ internal sealed class HitRatesCommand
         HelpName = "FILE.csv",
     };
 
-    private readonly Option<string?> _svg = new("--svg")
-    {
-        Description = "Draw them there: miss ratio against size, a panel for each trace",
-        HelpName = "FILE.svg",
-    };
-
     /// <summary>Puts the command together.</summary>
     /// <param name="run">What to do with options that can be read; returns the exit code.</param>
     public HitRatesCommand(Func<HitRatesOptions, int> run)
@@ -96,7 +90,7 @@ internal sealed class HitRatesCommand
             "Runs eviction policies over recorded requests and tells which share of them missed. Exit code 0: done; "
             + "2: bad options, or nothing to read.")
         {
-            _traces, _policies, _sizes, _trace, _driver, _shards, _jobs, _seed, _runs, _fewest, _out, _svg,
+            _traces, _policies, _sizes, _trace, _driver, _shards, _jobs, _seed, _runs, _fewest, _out,
             new StreamsCommand().Command,
         };
         Root.SetAction(parsed => run(Read(parsed)));
@@ -120,6 +114,5 @@ internal sealed class HitRatesCommand
         Runs = parsed.GetValue(_runs),
         Fewest = parsed.GetValue(_fewest),
         CsvFile = parsed.GetValue(_out),
-        SvgFile = parsed.GetValue(_svg),
     };
 }

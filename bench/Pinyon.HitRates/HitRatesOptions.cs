@@ -36,6 +36,4 @@ internal sealed record HitRatesOptions
     public int Jobs { get; init; } = 1;
 
     public string? CsvFile { get; init; }
-
-    public string? SvgFile { get; init; }
 }

@@ -22,17 +22,15 @@ internal static class HitRatesProgram
 
         List<Figure> figures = [];
         List<(string Policy, GapClosed? Sum)> sums = [];
-        ReferenceTable reference = new();
         for (int i = 0; i < options.Runs; i++)
         {
-            reference = ReferenceTable.Read(Path.Combine(options.Folder, "reference.csv"));
+            var reference = ReferenceTable.Read(Path.Combine(options.Folder, "reference.csv"));
             figures = RunOnce(options with { Seed = options.Seed + i }, reference);
             sums.AddRange(GapClosed.ByPolicy(figures, reference));
         }
 
         if (options.Runs > 1) Console.Write(FigureText.Spread(sums));
         if (options.CsvFile is { } csv) File.WriteAllText(csv, FigureCsv.Of(figures, options.Driver));
-        if (options.SvgFile is { } svg) File.WriteAllText(svg, Chart.Of(figures, reference));
         return Done;
     }
 

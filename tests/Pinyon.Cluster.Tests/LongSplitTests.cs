@@ -9,7 +9,7 @@ public sealed class LongSplitTests(ITestOutputHelper output)
     private static readonly TimeSpan CutFor = TimeSpan.FromSeconds(70);
 
     // TCP tries a connection again 63 s and 123 s after it was cut: members need a new one. The aim of 12 s is held
-    // in virtual time, and measured by bench/membership.sh.
+    // in virtual time.
     [Fact]
     public async Task Split_OfSeventySeconds_HealsBeforeTcpTriesAgain()
     {

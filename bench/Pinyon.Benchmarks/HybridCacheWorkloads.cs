@@ -1,0 +1,45 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using ZiggyCreatures.Caching.Fusion;
+
+namespace Pinyon.Benchmarks;
+
+/// <summary>L1 hits on a single key, for four kinds of value.</summary>
+internal static class HybridCacheWorkloads
+{
+    private static readonly string Text = new('x', Keys.ValueBytes);
+    private static readonly byte[] Bytes = new byte[1024];
+    private static readonly Product FlatObject = new() { Text = new string('x', 1000) };
+
+    private static readonly List<Product> ObjectList =
+        [.. Enumerable.Range(0, 10).Select(_ => new Product { Text = new string('x', 70) })];
+
+    /// <summary>Creates a workload that reads through the <see cref="HybridCache"/> abstraction.</summary>
+    public static Workload Create(string name, HybridCache cache, IEnumerable<string> keys) => name switch
+    {
+        "hybrid-string" => CreateHits(cache, keys.ElementAt(0), Text),
+        "hybrid-bytes" => CreateHits(cache, keys.ElementAt(1), Bytes),
+        "hybrid-object" => CreateHits(cache, keys.ElementAt(2), FlatObject),
+        "hybrid-list" => CreateHits(cache, keys.ElementAt(3), ObjectList),
+        _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
+    };
+
+    /// <summary>Creates a workload that reads through FusionCache's own API, without the adapter's overhead.</summary>
+    public static Workload Create(string name, IFusionCache cache) => name switch
+    {
+        "hybrid-string" => CreateHits(cache, Keys.All.ElementAt(0), Text),
+        "hybrid-bytes" => CreateHits(cache, Keys.All.ElementAt(1), Bytes),
+        "hybrid-object" => CreateHits(cache, Keys.All.ElementAt(2), FlatObject),
+        "hybrid-list" => CreateHits(cache, Keys.All.ElementAt(3), ObjectList),
+        _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
+    };
+
+    private static Workload CreateHits<T>(HybridCache cache, string onlyKey, T value) => Workload.Create(
+        [onlyKey], key => cache.GetOrCreateAsync(key, value, static (state, _) => new ValueTask<T>(state)));
+
+    private static Workload CreateHits<T>(IFusionCache cache, string onlyKey, T value)
+    {
+        Func<FusionCacheFactoryExecutionContext<T>, CancellationToken, Task<T>> factory =
+            (_, _) => Task.FromResult(value);
+        return Workload.Create([onlyKey], key => cache.GetOrSetAsync(key, factory, default(MaybeValue<T>)));
+    }
+}

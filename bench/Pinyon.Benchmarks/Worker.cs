@@ -1,0 +1,38 @@
+using System.Text.Json;
+
+namespace Pinyon.Benchmarks;
+
+/// <summary>Runs the rounds that the driver requests on standard input.</summary>
+/// <remarks>
+/// The worker first prints "ready". It then answers each line "WORKLOAD CALLERS BATCH_SIZE SECONDS" with one line of
+/// JSON, a <see cref="Measurement"/>. The process stays alive between rounds, so that the driver can interleave the
+/// rounds of several caches without repeating the warm-up.
+/// </remarks>
+internal static class Worker
+{
+    /// <summary>Serves requests until standard input is closed.</summary>
+    /// <param name="create">Creates a workload by name and fills its cache. Called once per name.</param>
+    public static async Task ServeAsync(Func<string, Task<Workload>> create)
+    {
+        Dictionary<string, Workload> workloads = [];
+        Console.WriteLine("ready");
+        while (await ReadLineAsync() is { } line)
+        {
+            string[] fields = line.Split(' ');
+            string name = fields[0];
+            if (!workloads.TryGetValue(name, out Workload? workload))
+            {
+                workload = await create(name);
+                workloads.Add(name, workload);
+            }
+
+            var duration = TimeSpan.FromSeconds(double.Parse(fields[3]));
+            var round = new Round(int.Parse(fields[1]), int.Parse(fields[2]), duration);
+            Console.WriteLine(JsonSerializer.Serialize(await workload.MeasureAsync(round), JsonSerializerOptions.Web));
+        }
+    }
+
+    /// <summary>Reads on a dedicated thread, because a blocked pool thread would slow down the cache.</summary>
+    private static Task<string?> ReadLineAsync() => Task.Factory.StartNew(
+        Console.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+}

@@ -1,0 +1,73 @@
+namespace Pinyon.Benchmarks;
+
+/// <summary>Runs one cache operation on uniformly random keys in a closed loop, and measures it.</summary>
+internal sealed class Workload
+{
+    private static readonly TimeProvider Clock = TimeProvider.System;
+
+    private readonly Func<Round, uint, Task<List<long>>> _runCaller;
+    private uint _seed;
+
+    private Workload(Func<Round, uint, Task<List<long>>> runCaller) => _runCaller = runCaller;
+
+    /// <summary>Creates a workload that passes a random one of <paramref name="keys"/> to each operation.</summary>
+    /// <remarks>A null result is a cache miss. It fails the workload, because a miss is faster than a hit.</remarks>
+    public static Workload Create<TKey, TResult>(TKey[] keys, Func<TKey, ValueTask<TResult>> operation) =>
+        new((round, seed) => RunCallerAsync(keys, operation, round, seed));
+
+    public async Task<Measurement> MeasureAsync(Round round)
+    {
+        long allocatedBefore = GC.GetTotalAllocatedBytes(precise: true);
+        TimeSpan cpuBefore = Environment.CpuUsage.TotalTime;
+        long start = Clock.GetTimestamp();
+
+        List<long>[] callers = await Task.WhenAll(
+            Enumerable.Range(0, round.Callers).Select(_ => _runCaller(round, ++_seed)));
+
+        TimeSpan elapsed = Clock.GetElapsedTime(start);
+        TimeSpan cpu = Environment.CpuUsage.TotalTime - cpuBefore;
+        long allocated = GC.GetTotalAllocatedBytes(precise: true) - allocatedBefore;
+
+        long[] batchTicks = [.. callers.SelectMany(ticks => ticks)];
+        Array.Sort(batchTicks);
+        double p99 = (double)batchTicks[(int)(batchTicks.Length * 0.99)] / Clock.TimestampFrequency;
+        long operations = (long)batchTicks.Length * round.BatchSize;
+        return new Measurement(operations, elapsed.TotalSeconds, cpu.TotalSeconds, allocated, p99);
+    }
+
+    /// <summary>Runs one caller, and returns the duration of each of its batches in timestamp ticks.</summary>
+    private static async Task<List<long>> RunCallerAsync<TKey, TResult>(
+        TKey[] keys, Func<TKey, ValueTask<TResult>> operation, Round round, uint seed)
+    {
+        await Task.Yield();
+        List<long> batchTicks = [];
+        uint random = seed * 2654435761;
+        long now = Clock.GetTimestamp();
+        long end = now + (long)(round.Duration.TotalSeconds * Clock.TimestampFrequency);
+        while (now < end)
+        {
+            random = await RunBatchAsync(keys, operation, round.BatchSize, random);
+            long batchStart = now;
+            now = Clock.GetTimestamp();
+            batchTicks.Add(now - batchStart);
+        }
+
+        return batchTicks;
+    }
+
+    /// <summary>Runs <paramref name="count"/> operations, and returns the next state of the random generator.</summary>
+    /// <remarks>The loop is a method of its own so that it is called often enough to be fully optimized.</remarks>
+    private static async ValueTask<uint> RunBatchAsync<TKey, TResult>(
+        TKey[] keys, Func<TKey, ValueTask<TResult>> operation, int count, uint random)
+    {
+        for (int i = 0; i < count; i++)
+        {
+            // A linear congruential generator costs far less than the operation; Random does not.
+            random = (random * 1664525) + 1013904223;
+            TKey key = keys[(random * (ulong)keys.Length) >> 32];
+            if (await operation(key) is null) throw new InvalidOperationException($"The key {key} is missing.");
+        }
+
+        return random;
+    }
+}

@@ -1,0 +1,120 @@
+"""The command line of bench/run.sh: builds, measures the sections, stores their results and renders the page."""
+
+import argparse
+import json
+import os
+import resource
+import shutil
+import signal
+import sys
+import traceback
+from pathlib import Path
+
+import builds
+import environment
+import eviction
+import failover
+import memory
+import page
+import paired
+import speed
+from builds import ARTIFACTS, ROOT
+from rounds import Plan, progress
+
+# The function that measures each section, and the programs that it needs besides dotnet.
+SECTIONS = {
+    "http": (speed.measure_http, ["wrk"]),
+    "peers": (speed.measure_peers, ["go"]),
+    "redis": (speed.measure_redis, ["redis-server"]),
+    "memory": (memory.measure, ["redis-server"]),
+    "hybrid": (speed.measure_hybrid, []),
+    "local": (speed.measure_local, ["go"]),
+    "eviction": (eviction.measure, []),
+    "failover": (failover.measure, []),
+}
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(
+        prog="bench/run.sh", description="Measures Pinyon beside other caches and writes docs/benchmarks.md.")
+    parser.add_argument("sections", nargs="*", metavar="SECTION",
+                        help=f"measure only these, and reuse the stored results of the others: {', '.join(SECTIONS)}")
+    parser.add_argument("--quick", action="store_true",
+                        help="a smoke test with meaningless figures; writes only to artifacts/bench/quick")
+    parser.add_argument("--render", action="store_true", help="only write the page from the stored results")
+    parser.add_argument("--no-build", action="store_true", help="use the existing Release build of this checkout")
+    parser.add_argument("--traces", type=Path, metavar="DIR",
+                        default=os.environ.get("PINYON_TRACES") or ROOT.parent / "shared" / "traces",
+                        help="the request traces and their reference.csv (default: PINYON_TRACES or ../shared/traces)")
+    parser.add_argument("--baseline", type=Path, metavar="DIR",
+                        help="instead of writing the page, compare this checkout with another one, built in Release")
+    arguments = parser.parse_args()
+
+    for name in set(arguments.sections) - set(SECTIONS):
+        parser.error(f"unknown section '{name}'")
+    if arguments.baseline and (arguments.sections or arguments.render):
+        parser.error("--baseline cannot be combined with sections or --render")
+    return arguments
+
+
+def require(programs):
+    missing = sorted({program for program in programs if not shutil.which(program)})
+    if missing:
+        sys.exit(f"Missing programs: {', '.join(missing)}. bench/README.md lists the packages to install.")
+
+
+def measure(names, plan, results_directory, build):
+    """Measures the sections and returns the names of those that failed. A failure does not stop the others."""
+    programs = [program for name in names for program in SECTIONS[name][1]]
+    require(["dotnet", *programs])
+    if "eviction" in names and not (plan.traces / "reference.csv").exists():
+        print(f"Skipping the eviction section: {plan.traces} has no reference.csv. Use --traces.", file=sys.stderr)
+        names = [name for name in names if name != "eviction"]
+    if build:
+        builds.build_current()
+    if "go" in programs:
+        builds.build_groupcache()
+
+    failed = []
+    results_directory.mkdir(parents=True, exist_ok=True)
+    for name in names:
+        progress(f"Section {name}")
+        try:
+            result = {"environment": environment.describe(plan), "data": SECTIONS[name][0](plan)}
+            (results_directory / f"{name}.json").write_text(json.dumps(result, indent=1))
+        except Exception:
+            traceback.print_exc()
+            failed.append(name)
+    return failed
+
+
+def main():
+    arguments = parse_arguments()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Unwinds the stack, which stops the child processes.
+    _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_open_files, max_open_files))
+    plan = Plan(arguments.quick, arguments.traces.resolve())
+    output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
+
+    if arguments.baseline:
+        require(["dotnet", "wrk"])
+        if not arguments.no_build:
+            builds.build_current()
+        paired.compare(plan, builds.build_baseline(arguments.baseline.resolve()), output)
+        return
+
+    failed = []
+    if not arguments.render:
+        failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", not arguments.no_build)
+    results = {file.stem: json.loads(file.read_text()) for file in (output / "results").glob("*.json")}
+    target = (output if arguments.quick else ROOT / "docs") / "benchmarks.md"
+    page.write(target, results)
+    progress(f"Wrote {target.relative_to(ROOT)}")
+    if failed:
+        sys.exit(f"Some sections failed. Repeat them with: bench/run.sh {' '.join(failed)}")
+
+
+try:
+    main()
+except KeyboardInterrupt:
+    sys.exit(130)

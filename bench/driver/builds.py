@@ -1,0 +1,72 @@
+"""Builds the programs under test, and knows where they are."""
+
+import os
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+from rounds import progress
+
+ROOT = Path(__file__).resolve().parents[2]
+ARTIFACTS = ROOT / "artifacts" / "bench"
+RELEASE = "bin/Release/net10.0"
+GROUPCACHE = ARTIFACTS / "groupcache"
+HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"
+
+
+@dataclass(frozen=True)
+class Build:
+    """The server and the benchmark worker of one revision of Pinyon."""
+
+    checkout: Path
+    worker: Path
+
+    @property
+    def server(self):
+        return self.checkout / "src/Pinyon.Server" / RELEASE / "pinyon-server.dll"
+
+
+CURRENT = Build(ROOT, ROOT / "bench/Pinyon.Benchmarks" / RELEASE / "Pinyon.Benchmarks.dll")
+
+
+def build_current():
+    for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates"):
+        progress(f"Building {project}")
+        dotnet_build(project)
+
+
+def build_baseline(checkout):
+    """Compiles this checkout's worker against the baseline's assemblies, so both sides run the same measuring code."""
+    output = ARTIFACTS / "baseline"
+    baseline = Build(checkout, output / "bin/Pinyon.Benchmarks/release/Pinyon.Benchmarks.dll")
+    if not baseline.server.exists():
+        sys.exit(f"The baseline is not built. Run: dotnet build {checkout}/src/Pinyon.Server -c Release")
+
+    progress("Building the worker for the baseline")
+    assemblies = baseline.server.parent
+    is_prerelease = b"CacheGroup\0" not in (assemblies / "Pinyon.dll").read_bytes()
+    shutil.rmtree(output, ignore_errors=True)
+    dotnet_build("bench/Pinyon.Benchmarks", "--artifacts-path", output, "-p:TreatWarningsAsErrors=false",
+                 f"-p:BaselineAssemblies={assemblies}", f"-p:BaselineIsPrerelease={is_prerelease}")
+    return baseline
+
+
+def build_groupcache():
+    progress("Building bench/groupcache")
+    gopath = os.pathsep.join(filter(None, [os.environ.get("GOPATH"), "/usr/share/gocode"]))
+    run(["go", "build", "-o", GROUPCACHE, "bench/groupcache/main.go"],
+        GO111MODULE="off", GOPATH=gopath, GOCACHE=str(ARTIFACTS / "go-cache"), CGO_ENABLED="0")
+
+
+def dotnet_build(project, *options):
+    # Build servers would stay in the background and use CPU during the measurement.
+    run(["dotnet", "build", project, "-c", "Release", "--disable-build-servers", "-p:RunAnalyzers=false", *options],
+        DOTNET_CLI_TELEMETRY_OPTOUT="1")
+
+
+def run(command, **variables):
+    result = subprocess.run(command, cwd=ROOT, env=os.environ | variables, capture_output=True, text=True)
+    if result.returncode != 0:
+        sys.exit(f"{result.stdout}{result.stderr}The build failed.")

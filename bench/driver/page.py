@@ -1,0 +1,313 @@
+"""Renders the benchmark page from stored results. The text describes the method; every result is computed."""
+
+import inspect
+import statistics
+import textwrap
+
+import charts
+import failover
+import speed
+from eviction import DEFAULT_POLICY, LRU, OPTIMUM
+from markup import duration, percent, rate, size, table
+from processes import KEY_COUNT, KEY_FORMAT, VALUE
+from rounds import median
+
+TIE_FACTOR = 1.1
+MAX_BACKGROUND_LOAD = 0.2
+MIN_GAP = 0.02
+
+
+class Page:
+    """Collects Markdown blocks, chart files, and the comparisons for the summary."""
+
+    def __init__(self):
+        self.blocks, self.charts, self.comparisons = [], {}, []
+
+    def prose(self, text):
+        for paragraph in inspect.cleandoc(text).split("\n\n"):
+            self.blocks.append(textwrap.fill(paragraph, 120, break_on_hyphens=False, break_long_words=False))
+
+    def table(self, header, rows, text_columns=1):
+        self.blocks.append(table(header, rows, text_columns))
+
+    def chart(self, name, draw, title, *arguments):
+        self.charts[f"{name}.svg"] = draw(title, *arguments)
+        self.blocks.append(f"![{title}](benchmarks/{name}.svg)")
+
+    def compare(self, label, pinyon, others, format_value, best=min):
+        """Adds Pinyon's value and the best of the other values to the summary."""
+        name = best(others, key=others.get)
+        low, high = sorted((pinyon, others[name]))
+        if high <= low * TIE_FACTOR:
+            verdict = "tie"
+        else:
+            verdict = "win" if best(low, high) == pinyon else "loss"
+        self.comparisons.append((verdict, [label, name, format_value(pinyon), format_value(others[name])]))
+
+
+def medians(subjects, field):
+    return {name: median(samples, field) for name, samples in subjects.items()}
+
+
+def without_pinyon(values):
+    return {name: value for name, value in values.items() if not name.startswith("Pinyon")}
+
+
+def spread(samples):
+    rates = [sample["rate"] for sample in samples]
+    return f"{(max(rates) - min(rates)) / statistics.median(rates):.0%}"
+
+
+def render_http(page, data):
+    subjects = data["GET"]
+    page.prose(f"""
+        wrk sends GET requests over {speed.WRK_CONNECTIONS} connections from {speed.WRK_THREADS} threads. The bare
+        Kestrel returns a constant response of the same size, so it shows the cost of HTTP alone. With three nodes,
+        the connections are divided evenly, and about two thirds of the requests need a hop to the key's owner.
+        CPU time is the sum over the server processes, without wrk.""")
+    cpu = medians(subjects, "cpu")
+    page.chart("http", charts.bar_chart, "Server CPU time per HTTP request (lower is better)", {"GET": cpu}, duration)
+    page.table(["Server", "Requests", "Spread", "p99 latency", "CPU per request"], [
+        [name, rate(median(samples, "rate")), spread(samples), duration(median(samples, "p99")), duration(cpu[name])]
+        for name, samples in subjects.items()])
+    for nodes in ("one node", "three nodes"):
+        page.compare(f"HTTP get, {nodes}: CPU", cpu[f"Pinyon, {nodes}"], without_pinyon(cpu), duration)
+
+
+def render_remote(page, data, chart_name, label):
+    rates = {case: medians(subjects, "rate") for case, subjects in data.items()}
+    page.chart(chart_name, charts.bar_chart, "Requests per second (higher is better)", rates, rate)
+    page.table(["Case", "Cache", "Requests", "Spread", "p99 latency", "CPU, both processes", "CPU, server only"], [
+        [case, name, rate(rates[case][name]), spread(samples),
+         *(duration(median(samples, field)) for field in ("p99", "cpu", "server_cpu"))]
+        for case, subjects in data.items() for name, samples in subjects.items()], text_columns=2)
+    for case, subjects in data.items():
+        cpu = medians(subjects, "cpu")
+        page.compare(f"{label} {case}: throughput", rates[case]["Pinyon"], without_pinyon(rates[case]), rate, best=max)
+        page.compare(f"{label} {case}: CPU", cpu["Pinyon"], without_pinyon(cpu), duration)
+
+
+def render_peers(page, data):
+    page.prose("""
+        One process gets keys that a second process owns. Pinyon's near cache and groupcache's hot cache are off, so
+        every get makes the hop. groupcache sends one HTTP/1.1 request per get, and has an idle connection for every
+        caller here, which is more than Go's default. Pinyon multiplexes the gets on its own protocol. Pinyon also
+        polls briefly for the next message, which lowers the latency of a single caller and costs CPU time.""")
+    render_remote(page, data, "peers", "Peer")
+
+
+def render_redis(page, data):
+    page.prose("""
+        An application uses `IDistributedCache`, backed either by a Pinyon node in a second process or by Microsoft's
+        Redis implementation and a local redis-server without persistence. All keys belong to the other process, and
+        Pinyon's near cache is off. The figures include the .NET client library, so they do not show the limit of
+        Redis itself. Redis runs commands on one thread, whereas Pinyon may use every core. Over a real network, the
+        round trip would dominate the latency of both.""")
+    render_remote(page, data, "redis", "IDistributedCache")
+
+
+def render_memory(page, data):
+    servers = data["servers"]
+    page.prose(f"""
+        Each server receives {data["entries"]:,} entries without expiration; Redis stores them as plain strings.
+        The overhead is the growth of the resident memory per entry, minus the key and the value. It includes the
+        growth of the .NET runtime for Pinyon. For both servers, it varies with the size and the number of entries,
+        because of allocation size classes and the load of the hash table. This section has one round.""")
+    page.table(["Server", "Empty", "Filled", "Overhead per entry"], [
+        [name, size(server["empty"]), size(server["full"]), size(server["overhead"])]
+        for name, server in servers.items()])
+    for label, field in (("Memory of an empty server", "empty"), ("Memory overhead per entry", "overhead")):
+        page.compare(label, servers["Pinyon"][field], {"Redis": servers["Redis"][field]}, size)
+
+
+def render_in_process(page, data, chart_name):
+    times = {case: medians(subjects, "time") for case, subjects in data.items()}
+    compared = {case: values for case, values in times.items() if len(values) > 1}
+    page.chart(chart_name, charts.bar_chart, "Time per operation (lower is better)", compared, duration)
+    page.table(["Case", "Cache", "Time", "Spread", "Allocated"], [
+        [case, name, duration(times[case][name]), spread(samples), size(median(samples, "allocated"))]
+        for case, subjects in data.items() for name, samples in subjects.items()], text_columns=2)
+    return times
+
+
+def render_hybrid(page, data):
+    page.prose("""
+        One caller reads one key that is in the in-process cache (L1). Pinyon's key belongs to a second process, so
+        each hit also checks the read lease. The other caches run with default options and without an L2 cache.
+
+        The caches do different work for mutable values. Pinyon and Microsoft's HybridCache give each caller its own
+        copy. FusionCache by default returns the same instance to all callers, which must not modify it.""")
+    for case, times in render_in_process(page, data, "hybrid").items():
+        page.compare(f"L1 hit, {case}", times["Pinyon"], without_pinyon(times), duration)
+
+
+def render_local(page, data):
+    page.prose("""
+        One caller uses keys that its own process stores. "Pinyon node" is the public API, and "Pinyon store alone" is
+        the storage engine below it. Pinyon stores bytes in native memory and copies the value on every operation. The
+        others store and return a reference, and the dictionary has neither eviction nor expiration. The entries fit
+        in the processor's caches, and only the inserts run against a full store. The times include the benchmark
+        loop.""")
+    times = render_in_process(page, data, "local")
+    for other in ("MemoryCache", "groupcache"):
+        page.compare("Local get", times["get"]["Pinyon node"], {other: times["get"][other]}, duration)
+    overwrites = times["overwrite"]
+    page.compare("Local overwrite, store alone", overwrites["Pinyon store alone"], without_pinyon(overwrites), duration)
+
+
+def gap_closed(ratios, policy):
+    """Returns the share of LRU's avoidable misses that a policy avoids: the mean over the traces of their means."""
+    means = []
+    for trace, sizes in ratios[policy].items():
+        lru, optimum = ratios[LRU][trace], ratios[OPTIMUM][trace]
+        shares = [(lru[entries] - ratio) / (lru[entries] - optimum[entries])
+                  for entries, ratio in sizes.items() if lru[entries] - optimum[entries] >= MIN_GAP]
+        if shares:
+            means.append(statistics.mean(shares))
+    return statistics.mean(means)
+
+
+def render_eviction(page, data):
+    ratios = data["miss_ratios"]
+    traces = sorted(ratios[DEFAULT_POLICY])
+    page.prose(f"""
+        Public request traces are replayed through Pinyon's store at several cache sizes, counted in entries. Only the
+        rows named Pinyon are measured by this run; w-tinylfu is the default policy. **All other rows are copied from
+        the file reference.csv that accompanies the traces**, and were computed earlier for the same traces and sizes.
+        Pinyon's default policy was tuned on these traces, and the others were not, so expect a smaller advantage, or
+        a larger deficit, on your workload.
+
+        The chart shows how much of the gap between LRU and the offline optimum (Belady's algorithm) each policy
+        closes, averaged over sizes and then over traces. Sizes with a gap below {MIN_GAP:.0%} of the requests are left
+        out.""")
+    gaps = {policy: gap_closed(ratios, policy) for policy in ratios}
+    ranking = sorted(gaps, key=gaps.get, reverse=True)
+    bars = {policy: gaps[policy] for policy in ranking if policy != OPTIMUM}
+    page.chart("eviction", charts.bar_chart, "Gap between LRU and the optimum that is closed (higher is better)",
+               {"all": bars}, percent)
+    page.compare("Eviction: gap to the optimum closed", gaps[DEFAULT_POLICY], without_pinyon(bars), percent, best=max)
+
+    page.prose("The table shows the hit ratio per trace, averaged over the sizes. The best real policy is bold.")
+    hits = {policy: {trace: round(1 - statistics.mean(ratios[policy][trace].values()), 3) for trace in traces}
+            for policy in ranking}
+    best = {trace: max(hits[policy][trace] for policy in bars) for trace in traces}
+
+    def cell(policy, trace):
+        text = percent(hits[policy][trace])
+        return f"**{text}**" if policy != OPTIMUM and hits[policy][trace] == best[trace] else text
+
+    page.table(["Policy", *traces], [[policy, *(cell(policy, trace) for trace in traces)] for policy in ranking])
+    by_source = {}
+    for policy, source in data["sources"].items():
+        by_source.setdefault(source, []).append(policy)
+    sources = "; ".join(f"{source} for {', '.join(policies)}" for source, policies in by_source.items())
+    page.prose(f"Sources named in reference.csv: {sources}.")
+
+
+def slowest_per_interval(requests, interval=0.25, since=-1):
+    slowest = {}
+    for start, latency, _ in requests:
+        if start >= since:
+            middle = (start // interval + 0.5) * interval
+            slowest[middle] = max(latency, slowest.get(middle, 0))
+    return sorted(slowest.items())
+
+
+def render_failover(page, data):
+    rounds = len(next(iter(data.values())))
+    page.prose(f"""
+        Clients send {failover.REQUESTS_PER_SECOND} HTTP requests per second, {failover.WRITE_SHARE:.0%} of them writes,
+        to two nodes of a cluster of three with a static member list. The third node is then killed (SIGKILL) or frozen
+        (SIGSTOP). Requests start on schedule and are never retried, and latency includes the Python client. Without
+        the failure, every read would be a hit. Clients of the failed node itself would have to reconnect to another
+        node, which is not measured. The table covers all requests after the failure in {rounds} new clusters per
+        scenario.""")
+    pooled = {name: [request for run in runs for request in run] for name, runs in data.items()}
+    page.chart("failover", charts.latency_chart, "Slowest request per quarter second (lower is better)",
+               "Start of the request, in seconds after the failure",
+               {name: slowest_per_interval(requests) for name, requests in pooled.items()})
+    rows = []
+    for name, requests in pooled.items():
+        latencies = sorted(latency for start, latency, _ in requests if start >= 0)
+        outcomes = [outcome for start, _, outcome in requests if start >= 0]
+        reads = outcomes.count("hit") + outcomes.count("miss")
+        quantiles = [latencies[len(latencies) // 2], latencies[len(latencies) * 99 // 100], latencies[-1]]
+        rows.append([name, f"{len(outcomes):,}", f"{outcomes.count('failed'):,}",
+                     percent(outcomes.count("miss") / max(reads, 1)), *map(duration, quantiles)])
+    page.table(["Third node", "Requests", "Failed", "Reads that missed", "p50 latency", "p99 latency", "Slowest"], rows)
+
+
+SECTIONS = {
+    "http": ("HTTP and a bare Kestrel", render_http),
+    "peers": ("Peer gets and groupcache", render_peers),
+    "redis": ("IDistributedCache and Redis", render_redis),
+    "memory": ("Memory", render_memory),
+    "hybrid": ("HybridCache and FusionCache", render_hybrid),
+    "local": ("Local operations", render_local),
+    "eviction": ("Eviction policies", render_eviction),
+    "failover": ("Node failure", render_failover),
+}
+
+
+def render_setup(page, setup):
+    page.blocks.append("## Setup")
+    page.table(["Item", "Value"], [["Date", setup["date"]], ["Revision", setup["revision"]],
+                                   ["Machine", setup["machine"]], ["Versions", setup["versions"]]], text_columns=2)
+    page.prose(f"""
+        All processes, including the load generator, share this machine and communicate over loopback without TLS.
+        Throughput and latency therefore also depend on how the processes divide the cores; CPU time per request
+        depends less on that. Compare figures within one table, and measure on your own hardware before you plan
+        capacity.
+
+        Unless a section says otherwise, a workload chooses uniformly from {KEY_COUNT:,} keys of {len(KEY_FORMAT % 0)}
+        bytes with values of {len(VALUE)} bytes, and each caller waits for a response before it sends the next request.
+        After a warm-up, the caches take turns for {setup["rounds"]} rounds. A figure is the median of the rounds.
+        The spread is the difference between the fastest and the slowest round, relative to the median.""")
+
+
+def render_summary(page, comparisons):
+    page.blocks.append("## Summary")
+    page.prose("Each row compares Pinyon with the best alternative that was measured for the case. The sections below "
+               "explain where the alternatives do less work, or more.")
+    headings = {"win": "Where Pinyon wins", "tie": f"Ties (within {TIE_FACTOR - 1:.0%})", "loss": "Where Pinyon loses"}
+    for verdict, heading in headings.items():
+        rows = [row for row_verdict, row in comparisons if row_verdict == verdict]
+        if rows:
+            page.blocks.append(f"### {heading}")
+            page.table(["Case", "Compared with", "Pinyon", "Other"], rows, text_columns=2)
+
+
+def render_deviations(page, own, setup):
+    """Notes how a section that was measured separately, or on a busy machine, differs from the setup."""
+    differences = [own[field] for field in ("date", "revision", "machine", "versions") if own[field] != setup[field]]
+    if differences:
+        page.prose(f"This section was measured separately: {'; '.join(differences)}.")
+    if own["background_load"] > MAX_BACKGROUND_LOAD:
+        page.prose(f"**Other programs used {own['background_load']:.0%} of the CPU when this section started.**")
+
+
+def write(target, results):
+    setup = next((results[name]["environment"] for name in SECTIONS if name in results), None)
+    body = Page()
+    for name, (heading, render) in SECTIONS.items():
+        body.blocks.append(f"## {heading}")
+        if name in results:
+            render_deviations(body, results[name]["environment"], setup)
+            render(body, results[name]["data"])
+        else:
+            body.prose(f"Not measured. Run `bench/run.sh {name}`.")
+
+    head = Page()
+    head.blocks.append("# Benchmarks")
+    head.prose("""
+        This page is generated by `bench/run.sh`; do not edit it. [bench/README.md](../bench/README.md) explains how to
+        repeat the measurements.""")
+    if setup:
+        render_setup(head, setup)
+        render_summary(head, body.comparisons)
+
+    chart_directory = target.with_suffix("")
+    chart_directory.mkdir(parents=True, exist_ok=True)
+    for file_name, content in body.charts.items():
+        (chart_directory / file_name).write_text(content, encoding="utf-8")
+    target.write_text("\n\n".join(head.blocks + body.blocks) + "\n", encoding="utf-8")

@@ -1,0 +1,161 @@
+"""Starts, observes and stops the processes under test. All of them listen on the loopback interface only."""
+
+import json
+import os
+import select
+import socket
+import subprocess
+import tempfile
+import time
+import urllib.request
+from pathlib import Path
+
+TIMEOUT_SECONDS = 120
+KEY_COUNT = 10_000  # These three match Pinyon.Benchmarks/Keys.cs.
+KEY_FORMAT = "user:%015d"
+VALUE = "x" * 100
+
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+class Processes:
+    """A scope for child processes, which kills them on exit. If the scope fails, it prints their last output."""
+
+    def __enter__(self):
+        self.children = []
+        self.directory = tempfile.TemporaryDirectory()
+        self.log = tempfile.TemporaryFile("a+", errors="replace")
+        return self
+
+    def __exit__(self, error_type, *_):
+        for child in self.children:
+            child.kill()
+        for child in self.children:
+            child.wait()
+        if error_type and issubclass(error_type, Exception):
+            self.log.seek(0)
+            print(self.log.read()[-4000:], flush=True)
+        self.log.close()
+        self.directory.cleanup()
+
+    def start(self, *command, piped=False):
+        variables = {name: value for name, value in os.environ.items() if not name.startswith("PINYON__")}
+        child = subprocess.Popen(
+            [str(word) for word in command], cwd=self.directory.name, env=variables, text=True, stderr=self.log,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log)
+        self.children.append(child)
+        return child
+
+    def start_workers(self, *commands):
+        """Starts workers together, because the members of a cluster wait for each other."""
+        workers = [Worker(self.start(*command, piped=True)) for command in commands]
+        for worker in workers:
+            worker.read_line()
+        return workers
+
+    def start_worker(self, build, *arguments):
+        return self.start_workers(["dotnet", build.worker, *arguments])[0]
+
+    def start_embedded_pair(self, build):
+        """Starts two applications that embed a Pinyon node each, and returns their workers."""
+        names = ("caller", "owner")
+        members = [f"{name}=127.0.0.1:{port}" for name, port in zip(names, free_ports(2))]
+        return self.start_workers(*(["dotnet", build.worker, "pinyon", name, *members] for name in names))
+
+    def start_cluster(self, build, count, *flags):
+        """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports."""
+        ports = free_ports(2 * count)
+        http_ports, peer_ports = ports[:count], ports[count:]
+        members = ",".join(f"node{i}=127.0.0.1:{port}" for i, port in enumerate(peer_ports))
+        nodes = [self.start("dotnet", build.server, "--name", f"node{i}", "--http", http_ports[i], "--memory", "1GB",
+                            "--peer-listen", peer_ports[i], "--static", members, *flags) for i in range(count)]
+        for node, port in zip(nodes, http_ports):
+            wait_until_ready(node, lambda: http_request(port, "/healthz"))
+        if count > 1:
+            time.sleep(1.5)  # The first node to start needs a moment to reconnect to the later ones.
+        return nodes, http_ports
+
+    def start_redis(self):
+        """Starts a redis-server without persistence, and returns it and its port."""
+        [port] = free_ports(1)
+        redis = self.start("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "")
+        wait_until_ready(redis, lambda: socket.create_connection(("127.0.0.1", port)).close())
+        return redis, port
+
+
+class Worker:
+    """A process that runs workloads on request. Pinyon.Benchmarks/Worker.cs describes the protocol."""
+
+    def __init__(self, process):
+        self.process = process
+
+    def read_line(self):
+        readable, _, _ = select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)
+        line = self.process.stdout.readline() if readable else ""
+        if not line:
+            raise RuntimeError(f"The worker exited or did not reply: {self.process.args}")
+        return line
+
+    def in_process(self, workload):
+        """Returns a function that measures one caller of a workload that does not leave the process."""
+        return lambda seconds: self.measure(workload, 1, 1000, seconds, server=None)
+
+    def remote(self, workload, callers, server):
+        """Returns a function that measures a workload whose requests go to the process `server`."""
+        return lambda seconds: self.measure(workload, callers, 1, seconds, server)
+
+    def measure(self, workload, callers, batch_size, seconds, server):
+        server_before = cpu_seconds([server]) if server else 0
+        print(workload, callers, batch_size, seconds, file=self.process.stdin, flush=True)
+        reply = json.loads(self.read_line())
+        server_cpu = cpu_seconds([server]) - server_before if server else 0
+        operations = reply["operations"]
+        return {
+            "rate": operations / reply["seconds"],
+            "time": reply["seconds"] / operations,
+            "cpu": (reply["cpuSeconds"] + server_cpu) / operations,
+            "server_cpu": server_cpu / operations,
+            "allocated": reply["allocatedBytes"] / operations,
+            "p99": reply["p99Seconds"],
+        }
+
+
+def free_ports(count):
+    listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    ports = [listener.getsockname()[1] for listener in listeners]
+    for listener in listeners:
+        listener.close()
+    return ports
+
+
+def wait_until_ready(process, probe):
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while process.poll() is None and time.monotonic() < deadline:
+        try:
+            return probe()
+        except OSError:
+            time.sleep(0.1)
+    raise RuntimeError(f"The process did not become ready: {process.args}")
+
+
+def http_request(port, path, body=None):
+    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, {"Content-Type": "application/json"})
+    with HTTP.open(request, timeout=TIMEOUT_SECONDS) as response:
+        return response.read()
+
+
+def fill_over_http(port, count=KEY_COUNT):
+    for first in range(0, count, 500):
+        entries = {KEY_FORMAT % number: VALUE for number in range(first, min(first + 500, count))}
+        http_request(port, "/", json.dumps(entries).encode())
+
+
+def cpu_seconds(processes):
+    """Returns the user and system time of processes from their CPU clocks, which are finer than /proc's 10 ms."""
+    # Python lacks clock_getcpuclockid(3). This expression is how Linux encodes the clock of a process.
+    return sum(time.clock_gettime((~process.pid << 3) | 2) for process in processes)
+
+
+def resident_bytes(process):
+    pages = Path(f"/proc/{process.pid}/statm").read_text().split()[1]
+    return int(pages) * os.sysconf("SC_PAGE_SIZE")

@@ -1,0 +1,53 @@
+"""Interleaved rounds: the subjects of a comparison take turns, so that a slow period of the machine affects all."""
+
+import statistics
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+STARTED = time.monotonic()
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The options that all sections share."""
+
+    quick: bool
+    traces: Path
+
+    @property
+    def rounds(self):
+        return 1 if self.quick else 5
+
+    def seconds(self, usual):
+        return usual / 10 if self.quick else usual
+
+
+def progress(text):
+    minutes, seconds = divmod(int(time.monotonic() - STARTED), 60)
+    print(f"[{minutes}:{seconds:02}] {text}", file=sys.stderr, flush=True)
+
+
+def interleave(plan, case, subjects, warmup, seconds):
+    """Returns the samples of each subject. `subjects` maps a name to a function that measures for some seconds."""
+    progress(f"  {case}")
+    for _ in range(1 if plan.quick else 2):  # The break between two passes lets the JIT compiler catch up.
+        for run in subjects.values():
+            run(plan.seconds(warmup / 2))
+
+    samples = {name: [] for name in subjects}
+    order = list(subjects)
+    for _ in range(plan.rounds):
+        for name in order:
+            samples[name].append(subjects[name](plan.seconds(seconds)))
+        order.reverse()
+
+    for name in subjects:
+        rate, cpu = median(samples[name], "rate"), median(samples[name], "cpu")
+        progress(f"    {name}: {rate:,.0f}/s, {cpu * 1e6:.3f} µs of CPU each")
+    return samples
+
+
+def median(samples, field):
+    return statistics.median(sample[field] for sample in samples)

@@ -1,0 +1,3 @@
+#!/usr/bin/env bash
+# Runs the benchmarks and writes docs/benchmarks.md. See --help and bench/README.md.
+exec python3 -B "$(dirname "${BASH_SOURCE[0]}")/driver" "$@"
