@@ -40,6 +40,7 @@ internal static class HybridCacheWorkloads
     {
         Func<FusionCacheFactoryExecutionContext<T>, CancellationToken, Task<T>> factory =
             (_, _) => Task.FromResult(value);
-        return Workload.Create([onlyKey], key => cache.GetOrSetAsync(key, factory, default(MaybeValue<T>)));
+        return Workload.Create(
+            [onlyKey], key => cache.GetOrSetAsync<T>(key, factory, failSafeDefaultValue: default, tags: null));
     }
 }

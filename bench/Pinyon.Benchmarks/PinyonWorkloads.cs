@@ -73,7 +73,7 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
 #if PRERELEASE_API
         var group = _node.Group(groupName);
 #else
-        Group group = _node.Group(groupName);
+        CacheGroup group = _node.GetGroup(groupName);
 #endif
         string[] keys = [.. allKeys.Take(Keys.Count)];
         foreach (string key in keys)
@@ -87,6 +87,6 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
 #if PRERELEASE_API
     private bool IsLocal(string key) => _node.OwnerOf(key).Name == nodeName;
 #else
-    private bool IsLocal(string key) => _node.OwnerOf(key).Name == nodeName;
+    private bool IsLocal(string key) => _node.GetOwner(key).Name == nodeName;
 #endif
 }
