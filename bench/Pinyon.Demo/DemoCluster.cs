@@ -3,8 +3,10 @@ using System.Text.Json.Nodes;
 
 namespace Pinyon.Demo;
 
-/// <summary>Three processes of pinyon-server on the ports of run.sh, with one replica of every entry.</summary>
-/// <param name="origin">Where products are loaded from.</param>
+/// <summary>
+/// Runs three pinyon-server processes on the ports that run.sh uses, with one replica of every entry.
+/// </summary>
+/// <param name="origin">The URL from which the nodes load products.</param>
 internal sealed class DemoCluster(string origin) : IDisposable
 {
     public static readonly int[] Numbers = [1, 2, 3];
@@ -21,10 +23,13 @@ internal sealed class DemoCluster(string origin) : IDisposable
         await UntilAsync(AreSettled, stop);
     }
 
-    /// <exception cref="InvalidOperationException">The node did not start; the message says why.</exception>
+    /// <summary>Starts one node and waits until it is ready.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The node did not start. The message contains its error output.
+    /// </exception>
     public async Task StartAsync(int node, CancellationToken stop)
     {
-        // An interactive node ends with its input, so none outlives a demo that is killed.
+        // An interactive node exits when its standard input closes, so no node outlives a demo that is killed.
         string[] words =
         [
             Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
@@ -50,7 +55,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
         throw new InvalidOperationException($"node{node} did not start.\n{await errors}".TrimEnd());
     }
 
-    /// <summary>Sends SIGKILL: the node hands nothing over.</summary>
+    /// <summary>Kills a node with SIGKILL, so that it cannot migrate its slots.</summary>
     public void Kill(int node)
     {
         using Process? process = Interlocked.Exchange(ref _processes[node], null);
@@ -58,7 +63,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
         process?.WaitForExit();
     }
 
-    /// <summary>What each node says of itself; null for one that does not answer.</summary>
+    /// <summary>Returns the state of each node, or null for a node that does not respond.</summary>
     public Task<NodeState?[]> LookAsync(CancellationToken stop) =>
         Task.WhenAll(Numbers.Select(node => LookAsync(node, stop)));
 

@@ -1,11 +1,12 @@
 namespace Pinyon.Demo;
 
-/// <summary>The clients of a shop. They check every answer, and repeat no request.</summary>
+/// <summary>Simulates the clients of a shop. The clients verify every response and never retry.</summary>
 /// <remarks>
-/// Products are loaded from the origin, and each is first asked for through all nodes at once. Orders are counters with
-/// one writer: a read is stale if it returns less than was acknowledged before the read began.
+/// Products are loaded from the origin, and the first request for a product goes to all nodes at once. Orders are
+/// counters with a single writer: a read is stale if it returns less than the last value that was acknowledged before
+/// the read began.
 /// </remarks>
-/// <param name="nodes">The nodes that clients ask.</param>
+/// <param name="nodes">The nodes that receive the requests.</param>
 internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 {
     public const int Products = 1000;
@@ -29,8 +30,10 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 
     public long Stale => Volatile.Read(ref _stale);
 
-    /// <summary>Loads a few keys one after the other, so that the nodes compile their code.</summary>
-    /// <remarks>On a busy machine that can keep an owner silent for a second. Its stand-in then loads the key too.
+    /// <summary>Loads a few keys sequentially, so that the nodes JIT-compile their request path.</summary>
+    /// <remarks>
+    /// On a busy machine, compilation can stall an owner for a second. Under load, the fallback node would then load
+    /// the key a second time.
     /// </remarks>
     public async Task WarmUpAsync(CancellationToken stop)
     {
@@ -104,7 +107,10 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
         }
     }
 
-    /// <returns>The answer's text; null if the request failed. A key that is missing has failed too.</returns>
+    /// <summary>
+    /// Counts a request, and returns its response body, or null if the request failed. A missing key counts as a
+    /// failure.
+    /// </summary>
     private async Task<string?> CountAsync(Task<HttpResponseMessage> request, CancellationToken stop)
     {
         Interlocked.Increment(ref _requests);

@@ -3,7 +3,9 @@ using System.Net;
 
 namespace Pinyon.Demo;
 
-/// <summary>The slow web server behind the cache. It counts the loads itself, and does not trust the nodes.</summary>
+/// <summary>
+/// The slow web server behind the cache. It counts loads itself, independently of the nodes' statistics.
+/// </summary>
 internal sealed class DemoOrigin : IAsyncDisposable
 {
     /// <summary>The prefix of the warm-up's keys, which are neither counted nor cached.</summary>
@@ -27,7 +29,7 @@ internal sealed class DemoOrigin : IAsyncDisposable
 
     public static string PageOf(string product) => product.PadRight(12_000, '.');
 
-    /// <returns>Its address.</returns>
+    /// <summary>Starts the server and returns its URL.</summary>
     public async Task<string> StartAsync()
     {
         await _server.StartAsync();

@@ -2,7 +2,9 @@ using System.Threading.Channels;
 
 namespace Pinyon.Demo;
 
-/// <summary>The demo's steps, its keys, and its counters on 80 columns.</summary>
+/// <summary>
+/// The demo's terminal interface: prompts for each step, reads key presses, and draws the counters in 80 columns.
+/// </summary>
 internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin origin)
 {
     private const int Victim = 3;
@@ -12,7 +14,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private static readonly int[] NodeColours = [34, 36, 33];
     private static readonly bool HasColour = string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"));
 
-    /// <summary>The last key that was pressed. One that comes early waits for its step.</summary>
+    /// <summary>The most recent key press. It stays buffered until a step prompts for a key.</summary>
     private readonly Channel<char> _keys =
         Channel.CreateBounded<char>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
@@ -29,13 +31,13 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     {
         while (true)
         {
-            // A product whose replica is still on its way would be loaded again.
+            // Wait until every product is replicated. Otherwise, killing its owner would cause a second load.
             await cluster.UntilAsync(
                 nodes => DemoCluster.AreSettled(nodes) && nodes.Sum(node => node!.Products) >= 2 * DemoLoad.Products,
                 stop);
             await AskAsync('k', "Press k to kill node3, which owns a third of the keys.", stop);
             cluster.Kill(Victim);
-            _step = "node3 was killed. Its replicas answer while the others make sure of it …";
+            _step = "node3 was killed. Replicas serve its keys until the failure is confirmed …";
             await cluster.UntilAsync(nodes => DemoCluster.AreSettled(nodes[..^1]), stop);
             await AskAsync('r', "node1 and node2 own all slots now. Press r to restart node3.", stop);
             _step = "node3 starts, and gets its slots back with all their entries …";
@@ -43,12 +45,12 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         }
     }
 
-    /// <summary>Draws until the user quits.</summary>
+    /// <summary>Redraws the screen until the user quits.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
-        Console.TreatControlCAsInput = true;   // as a signal it would reach the nodes before the load has ended
-        Console.Write("\e[?1049h\e[?25l\e[?7l");   // a screen of its own, no cursor, no wrapping
+        Console.TreatControlCAsInput = true; // A signal would stop the nodes before the load has stopped.
+        Console.Write("\e[?1049h\e[?25l\e[?7l"); // Alternate screen, hidden cursor, no line wrapping.
         try
         {
             while (ReadKeys() && await timer.WaitForNextTickAsync(stop))
@@ -69,7 +71,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         await _keys.Reader.ReadAllAsync(stop).ContainsAsync(key, cancellationToken: stop);
     }
 
-    /// <returns>False if the user quits.</returns>
+    /// <summary>Reads the pending key presses. Returns false if the user quits.</summary>
     private bool ReadKeys()
     {
         while (Console.KeyAvailable)

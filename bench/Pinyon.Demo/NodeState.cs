@@ -2,10 +2,10 @@ using System.Text.Json.Nodes;
 
 namespace Pinyon.Demo;
 
-/// <summary>What a node's dashboard shows of the node itself.</summary>
-/// <param name="Slots">The slots that it owns.</param>
-/// <param name="Products">The products that it keeps, as owner or replica.</param>
-/// <param name="IsMoving">Whether slots are arriving or leaving.</param>
+/// <summary>The state of one node, as reported by its dashboard API.</summary>
+/// <param name="Slots">The number of slots that the node owns.</param>
+/// <param name="Products">The number of products that the node stores, as owner or replica.</param>
+/// <param name="IsMoving">Whether the node is importing or migrating slots.</param>
 internal sealed record NodeState(int Slots, int Products, bool IsMoving)
 {
     public const int AllSlots = 16384;

@@ -4,7 +4,7 @@ using Pinyon.HitRates.Streams;
 
 namespace Pinyon.HitRates;
 
-/// <summary>The command line: every option with its shape, its default and its meaning.</summary>
+/// <summary>Defines the command-line options of the hit ratio simulator, with their defaults and help texts.</summary>
 internal sealed class HitRatesCommand
 {
     private readonly Option<string> _traces = new("--traces")
@@ -34,23 +34,23 @@ internal sealed class HitRatesCommand
 
     private readonly Option<string> _driver = new("--driver")
     {
-        Description = "What to run them in. policy: each policy alone, in one piece, counting entries. store: a whole "
-            + "store with room for so many entries, in as many shards as it chooses. store-bytes: a whole store with a "
-            + "budget of bytes for so many entries of the trace's mean size (100 bytes if it has none), from 5,000 "
-            + "entries up; LRU is then the store's own within the same budget, and the optimum is farthest next use",
+        Description = "The cache to simulate. policy: the policy alone, limited by entries. store: the whole "
+            + "store, limited by entries. store-bytes: the whole store, with a byte budget for that many entries of "
+            + "the trace's mean size (100 bytes if unknown); this needs 5,000 entries or more, and computes LRU and "
+            + "the optimum for the same budget",
         HelpName = string.Join('|', CacheDrivers.Names),
         DefaultValueFactory = _ => CacheDrivers.NameOf(CacheDriver.Policy),
     };
 
     private readonly Option<int> _shards = new("--shards")
     {
-        Description = "Cut stores into so many shards, a power of two; as they choose themselves if 0",
+        Description = "The number of shards, a power of two; 0 uses the store's default",
         HelpName = "N",
     };
 
     private readonly Option<int> _jobs = new("--jobs")
     {
-        Description = "Cells to run at a time",
+        Description = "The number of simulations to run in parallel",
         HelpName = "N",
         DefaultValueFactory = _ => Environment.ProcessorCount,
     };
@@ -63,31 +63,30 @@ internal sealed class HitRatesCommand
 
     private readonly Option<int> _runs = new("--runs")
     {
-        Description = "Run it all so often, each time with the next seed, and tell mean and spread; the files are of "
-            + "the last run",
+        Description = "Repeat with this many seeds, and print the mean and the range; --out gets the last run",
         HelpName = "N",
         DefaultValueFactory = _ => 1,
     };
 
     private readonly Option<int> _fewest = new("--fewest")
     {
-        Description = "Leave out sizes of fewer entries",
+        Description = "Skip cache sizes below this number of entries",
         HelpName = "N",
     };
 
     private readonly Option<string?> _out = new("--out")
     {
-        Description = "Write the figures there, in the columns of reference.csv",
+        Description = "Write the miss ratios to this file, in the format of reference.csv",
         HelpName = "FILE.csv",
     };
 
-    /// <summary>Puts the command together.</summary>
-    /// <param name="run">What to do with options that can be read; returns the exit code.</param>
+    /// <summary>Builds the command.</summary>
+    /// <param name="run">Runs the simulation with the parsed options, and returns the exit code.</param>
     public HitRatesCommand(Func<HitRatesOptions, int> run)
     {
         _driver.AcceptOnlyFromAmong([.. CacheDrivers.Names]);
         Root = new RootCommand(
-            "Runs eviction policies over recorded requests and tells which share of them missed. Exit code 0: done; "
+            "Replays request traces through the eviction policies and prints the miss ratios. Exit code 0: done; "
             + "2: bad options, or nothing to read.")
         {
             _traces, _policies, _sizes, _trace, _driver, _shards, _jobs, _seed, _runs, _fewest, _out,

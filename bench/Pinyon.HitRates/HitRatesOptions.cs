@@ -11,7 +11,7 @@ internal sealed record HitRatesOptions
     /// <summary>Names of policies; all if empty.</summary>
     public IReadOnlyList<string> Policies { get; init; } = [];
 
-    /// <summary>Numbers of entries; those of reference.csv for each trace if empty.</summary>
+    /// <summary>The cache sizes in entries. If empty, each trace uses its sizes from reference.csv.</summary>
     public IReadOnlyList<int> Sizes { get; init; } = [];
 
     /// <summary>Names of traces; all if empty.</summary>
@@ -20,19 +20,19 @@ internal sealed record HitRatesOptions
     /// <summary>Changes the hashes of the keys, to show how much figures depend on them.</summary>
     public int Seed { get; init; }
 
-    /// <summary>How many times to run it all, each with the next seed.</summary>
+    /// <summary>The number of repetitions, each with the next seed.</summary>
     public int Runs { get; init; } = 1;
 
-    /// <summary>Leaves out smaller sizes.</summary>
+    /// <summary>The smallest cache size to simulate, in entries.</summary>
     public int Fewest { get; init; }
 
     /// <summary>The kind of cache that requests run through.</summary>
     public CacheDriver Driver { get; init; }
 
-    /// <summary>Into how many shards to cut a store, a power of two; 0 = as many as it chooses itself.</summary>
+    /// <summary>The number of shards of a store, a power of two, or 0 for the store's default.</summary>
     public int Shards { get; init; }
 
-    /// <summary>How many cells to run at a time.</summary>
+    /// <summary>The number of simulations that run in parallel.</summary>
     public int Jobs { get; init; } = 1;
 
     public string? CsvFile { get; init; }

@@ -6,7 +6,9 @@ using Pinyon.Load.Targets;
 
 namespace Pinyon.Load;
 
-/// <summary>Runs the tool: from the command line to the exit code.</summary>
+/// <summary>
+/// The entry point of the load generator: parses the command line, runs the load and returns the exit code.
+/// </summary>
 internal static class LoadProgram
 {
     private const int Measured = 0;

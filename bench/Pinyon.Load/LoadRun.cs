@@ -8,13 +8,13 @@ using Pinyon.Load.Values;
 
 namespace Pinyon.Load;
 
-/// <summary>One run, from writing the keys to the report.</summary>
+/// <summary>One run of the load generator: writes all keys, warms up, measures, and creates the report.</summary>
 internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimeProvider time)
 {
     private const double ZipfExponent = 0.99;
 
-    /// <summary>Fills, warms up and measures.</summary>
-    /// <returns>The report, or null and a sentence that says why nothing could be measured.</returns>
+    /// <summary>Runs the load.</summary>
+    /// <returns>The report, or null and an error message if nothing could be measured.</returns>
     public async Task<(Report? Report, string? Fault)> RunAsync(CancellationToken cancellationToken)
     {
         // 1. Connect to the servers and write every key.
@@ -25,7 +25,7 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
             return (null, $"The keys could not be written: {error}.");
         }
 
-        // 2. All callers start together. Requests that start in the warm-up do not count, nor does its CPU time.
+        // 2. Start all callers together. The requests and the CPU time of the warm-up are not counted.
         Caller[] callers = MakeCallers(target);
         var measured = MeasuredTime.After(time, options.Warmup, options.Seconds);
         var work = Task.WhenAll(callers.Select(
@@ -35,7 +35,7 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
         await work;
         TimeSpan elapsed = time.GetElapsedTime(measured.Begin);
 
-        // 3. Merge the figures of all callers.
+        // 3. Merge the statistics of all callers.
         var figures = new CallerFigures();
         foreach (Caller caller in callers)
         {

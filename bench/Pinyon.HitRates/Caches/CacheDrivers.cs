@@ -1,9 +1,11 @@
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>The names of the drivers on the command line and, behind "pinyon", as the source of a figure.</summary>
+/// <summary>Maps each <see cref="CacheDriver"/> to its name on the command line and in the CSV output.</summary>
 internal static class CacheDrivers
 {
-    /// <summary>Below this a budget of bytes is mostly frame: the shard's own objects weigh too much.</summary>
+    /// <summary>
+    /// The smallest cache size in entries for a byte budget. Below it, the shards' fixed overhead dominates the budget.
+    /// </summary>
     public const int FewestEntriesInBytes = 5000;
 
     private static readonly string[] AllNames = ["policy", "store", "store-bytes"];
@@ -12,6 +14,6 @@ internal static class CacheDrivers
 
     public static string NameOf(CacheDriver driver) => AllNames[(int)driver];
 
-    /// <summary>The driver of a name; the command line lets no other pass.</summary>
+    /// <summary>Returns the driver with this name. The command line has already validated the name.</summary>
     public static CacheDriver Parse(string name) => (CacheDriver)Array.IndexOf(AllNames, name);
 }

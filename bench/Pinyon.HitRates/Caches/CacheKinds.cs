@@ -4,16 +4,18 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>The caches that can be run, by name.</summary>
+/// <summary>Creates the simulated cache for a policy name.</summary>
 internal static class CacheKinds
 {
     public static IReadOnlyList<string> Names => EvictionPolicies.Names;
 
-    /// <summary>Makes a cache for about so many entries of a trace.</summary>
-    /// <param name="options">Driver, seed and shards.</param>
-    /// <param name="policy">A name of <see cref="Names"/>.</param>
-    /// <param name="trace">The requests that it will be asked.</param>
-    /// <param name="entries">How many it may hold, or how many of the trace's mean size the budget is for.</param>
+    /// <summary>Creates an empty cache for a trace.</summary>
+    /// <param name="options">The driver, the seed and the number of shards.</param>
+    /// <param name="policy">One of <see cref="Names"/>.</param>
+    /// <param name="trace">The trace that will be replayed.</param>
+    /// <param name="entries">
+    /// The capacity in entries. A byte budget is sized for this many entries of the trace's mean size.
+    /// </param>
     public static ITracedCache Make(HitRatesOptions options, string policy, Trace trace, int entries)
     {
         if (!EvictionPolicies.TryParse(policy, out EvictionPolicyKind kind))

@@ -2,7 +2,7 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>What an entry counts against a budget of bytes, for the budget's size and for the optimum.</summary>
+/// <summary>Estimates the bytes that an entry occupies, to size byte budgets and to compute the optimum.</summary>
 internal static class EntryCharge
 {
     /// <summary>The length of the keys, which are numbers.</summary>
@@ -11,7 +11,8 @@ internal static class EntryCharge
     /// <summary>The length of a value where the trace has no sizes.</summary>
     public const int UsualLength = 100;
 
-    // What the engine aims to take for an entry beyond key and value. One that takes more holds fewer than the optimum.
+    // The store's target overhead per entry in bytes. With a higher overhead, the store holds fewer entries than the
+    // optimum.
     private const int Overhead = 32;
 
     public static int Of(Trace trace, int request) => KeyLength + Overhead + LengthOf(trace, request);
@@ -19,7 +20,7 @@ internal static class EntryCharge
     /// <summary>The length of the value that a request would store.</summary>
     public static int LengthOf(Trace trace, int request) => trace.Sizes is { } sizes ? sizes[request] : UsualLength;
 
-    /// <summary>What so many entries of the mean size take.</summary>
+    /// <summary>Returns the bytes that <paramref name="entries"/> entries of the trace's mean size occupy.</summary>
     public static long Budget(Trace trace, int entries)
     {
         double mean = trace.Sizes is { } sizes ? sizes.Average() : UsualLength;

@@ -4,7 +4,10 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>Native entries of a head and nothing else, for a policy to link: numbered 1 to their count.</summary>
+/// <summary>
+/// Entry headers in native memory, without keys or values, so that a policy can run without a store. Entries are
+/// numbered from 1.
+/// </summary>
 internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
 {
     private const int Units = EntryLayout.SectionsOffset >> EntryLayout.UnitBits;
@@ -22,13 +25,13 @@ internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
 
     public PolicyEntryAccessor Entries => new(_origin, this);
 
-    /// <summary>The reference of an entry.</summary>
+    /// <summary>Converts an entry number to the reference that policies use.</summary>
     public static uint Reference(int number) => (uint)number * Units;
 
-    /// <summary>The number of the entry that a reference names.</summary>
+    /// <summary>Converts a policy's entry reference to the entry number.</summary>
     public static int Number(uint entry) => (int)(entry / Units);
 
-    /// <summary>Makes a new entry of a number: links undefined, bits 0.</summary>
+    /// <summary>Initializes an entry with garbage links and cleared policy bits, and returns its reference.</summary>
     public uint Write(int number, ulong hash, int charge)
     {
         uint entry = Reference(number);
@@ -39,13 +42,16 @@ internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
         return entry;
     }
 
-    /// <summary>Gives an entry another charge.</summary>
+    /// <summary>Changes the charge of an entry.</summary>
     public void Recharge(int number, int charge) => _charges[number] = charge;
 
-    /// <summary>Copies an entry to another number, and spoils the place where it was.</summary>
+    /// <summary>
+    /// Copies an entry to another number, and overwrites the original with garbage to expose stale references.
+    /// </summary>
     public void Copy(int from, int to)
     {
-        Buffer.MemoryCopy(At(Reference(from)), At(Reference(to)), EntryLayout.SectionsOffset, EntryLayout.SectionsOffset);
+        const int HeaderBytes = EntryLayout.SectionsOffset;
+        Buffer.MemoryCopy(At(Reference(from)), At(Reference(to)), HeaderBytes, HeaderBytes);
         _charges[to] = _charges[from];
         _hashes[to] = _hashes[from];
         new Span<byte>(At(Reference(from)), EntryLayout.SectionsOffset).Fill(0xEE);

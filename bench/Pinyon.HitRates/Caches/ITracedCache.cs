@@ -1,11 +1,11 @@
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>A cache that requests can be run through: a policy alone, or a whole store.</summary>
+/// <summary>A cache through which a trace can be replayed: a policy alone, or a whole store.</summary>
 internal interface ITracedCache : IDisposable
 {
-    /// <summary>Reads the key, and writes it if it is not there.</summary>
-    /// <param name="key">Its number in the trace.</param>
-    /// <param name="now">How many requests there were before.</param>
-    /// <returns>Whether it was there.</returns>
+    /// <summary>Reads a key, and inserts it on a miss.</summary>
+    /// <param name="key">The key's number in the trace.</param>
+    /// <param name="now">The logical time: the number of preceding requests.</param>
+    /// <returns>True on a hit.</returns>
     bool Ask(uint key, long now);
 }

@@ -2,7 +2,7 @@ using Pinyon.Store;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>Wants no bytes: only whether the entry was there.</summary>
+/// <summary>Discards the value, for reads that only need to know whether the entry exists.</summary>
 internal readonly struct NothingSink : IEntrySink
 {
     public Span<byte> Reserve(scoped in EntryInfo info) => [];

@@ -3,7 +3,7 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>A policy alone, in one piece, counting entries: what decides, without the store around it.</summary>
+/// <summary>Runs an eviction policy without a store and without shards, limited by the number of entries.</summary>
 internal sealed class PolicyCache : ITracedCache
 {
     private readonly FakeEntries _entries;
@@ -13,11 +13,11 @@ internal sealed class PolicyCache : ITracedCache
     private readonly uint[] _keys;
     private readonly Stack<int> _free = [];
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="capacity">How many entries it may hold.</param>
-    /// <param name="unique">How many different keys will be asked for.</param>
-    /// <param name="seed">Changes the hashes.</param>
-    /// <param name="make">Makes the policy over the entries.</param>
+    /// <summary>Creates an empty cache.</summary>
+    /// <param name="capacity">The maximum number of entries.</param>
+    /// <param name="unique">The number of distinct keys in the trace.</param>
+    /// <param name="seed">Varies the key hashes.</param>
+    /// <param name="make">Creates the policy.</param>
     public PolicyCache(int capacity, int unique, int seed, Func<PolicyEntryAccessor, IEvictionPolicy> make)
     {
         _entries = new FakeEntries(capacity + 1);

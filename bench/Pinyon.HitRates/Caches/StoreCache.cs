@@ -5,7 +5,7 @@ using Pinyon.Store.Shards;
 
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>A whole store as it runs: in shards and pages, its policy told late of what was read.</summary>
+/// <summary>Runs a policy in the real store, with shards, the slab allocator and buffered read events.</summary>
 internal sealed class StoreCache : ITracedCache
 {
     private const int MaxValueBytes = 1 << 20;
@@ -18,11 +18,13 @@ internal sealed class StoreCache : ITracedCache
     private readonly ulong _seed;
     private readonly bool _isCounted;
 
-    /// <summary>Begins empty.</summary>
-    /// <param name="limits">See <see cref="WithinEntries"/> and <see cref="WithinBytes"/>.</param>
-    /// <param name="trace">Tells how long each value is.</param>
-    /// <param name="seed">Changes the keys, and so their hashes, beyond what the store itself draws.</param>
-    /// <param name="shards">A power of two; 0 = as many as the store chooses.</param>
+    /// <summary>Creates an empty cache.</summary>
+    /// <param name="limits">The result of <see cref="WithinEntries"/> or <see cref="WithinBytes"/>.</param>
+    /// <param name="trace">Provides the size of each value.</param>
+    /// <param name="seed">
+    /// Varies the keys and therefore their hashes, in addition to the store's own random hash seed.
+    /// </param>
+    /// <param name="shards">The number of shards, a power of two, or 0 for the store's default.</param>
     public StoreCache(StoreOptions limits, Trace trace, int seed, int shards)
     {
         _trace = trace;
@@ -32,7 +34,7 @@ internal sealed class StoreCache : ITracedCache
         _store = new EntryStore(limits, count);
     }
 
-    /// <summary>Room for a number of entries, and more memory than they need.</summary>
+    /// <summary>Returns options for a store that is limited by its entry count and has ample memory.</summary>
     public static StoreOptions WithinEntries(int entries) => new()
     {
         BudgetBytes = Plenty + (long)entries * BytesWhenCounted,
@@ -40,7 +42,7 @@ internal sealed class StoreCache : ITracedCache
         MaxValueBytes = MaxValueBytes,
     };
 
-    /// <summary>A budget for everything, and as many entries as fit.</summary>
+    /// <summary>Returns options for a store that is limited only by a byte budget.</summary>
     public static StoreOptions WithinBytes(long budget) => new()
     {
         BudgetBytes = budget,

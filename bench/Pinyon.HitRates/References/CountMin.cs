@@ -1,6 +1,8 @@
 namespace Pinyon.HitRates.References;
 
-/// <summary>A count-min sketch as in the paper: four rows of counters to 15, all halved from time to time.</summary>
+/// <summary>
+/// A textbook count-min sketch: four rows of counters that saturate at 15 and are halved periodically.
+/// </summary>
 internal sealed class CountMin(int entries)
 {
     // (Cormode & Muthukrishnan 2005; Einziger, Friedman & Manes, "TinyLFU", ACM ToS 2017.)

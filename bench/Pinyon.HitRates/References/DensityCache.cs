@@ -2,12 +2,15 @@ using Pinyon.HitRates.Caches;
 
 namespace Pinyon.HitRates.References;
 
-/// <summary>W-TinyLFU whose window moves to the part with more hits per entry; it starts at 20 % ("D20").</summary>
+/// <summary>
+/// A reference W-TinyLFU that resizes its window toward the region with more hits per entry. The window starts at 20%
+/// of the capacity, hence the name "D20".
+/// </summary>
 internal sealed class DensityCache : ITracedCache
 {
-    // Window and segmented main part as in TinyLFU's paper; a candidate enters only if it was requested more often than
-    // the victim, or, at six requests and more, once in 128 times. Every two fillings the boundary moves a step that
-    // grows with the logarithm of the ratio of the two densities.
+    // The window and the segmented main region follow the TinyLFU paper. A candidate is admitted if its frequency
+    // exceeds the victim's, or with a probability of 1/128 if its frequency is at least six. After every 2 × capacity
+    // requests, the boundary moves by a step proportional to the logarithm of the ratio of the two hit densities.
     private const double FirstWindow = 0.2;
     private const double LeastWindow = 0.02;
     private const double MostWindow = 0.8;
@@ -73,7 +76,7 @@ internal sealed class DensityCache : ITracedCache
 
     public void Dispose()
     {
-        // Nothing native is held.
+        // There are no unmanaged resources.
     }
 
     private ulong HashOf(uint key) => KeyMixer.Mix(key ^ _seed);
@@ -125,7 +128,7 @@ internal sealed class DensityCache : ITracedCache
         _windowHits = _mainHits = 0;
     }
 
-    /// <summary>Brings keys across the boundary until both parts fit.</summary>
+    /// <summary>Moves keys between the window and the main region until both fit their new capacities.</summary>
     private void MoveBoundary()
     {
         while (_window.Count > WindowRoom && _probation.Count + _protected.Count < MainRoom)

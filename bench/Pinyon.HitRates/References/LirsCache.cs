@@ -2,13 +2,15 @@ using Pinyon.HitRates.Caches;
 
 namespace Pinyon.HitRates.References;
 
-/// <summary>LIRS: ranks keys by the distance between their last two requests. Unbeaten on loops.</summary>
+/// <summary>A reference implementation of LIRS, which ranks keys by their reuse distance and excels at loops.</summary>
 internal sealed class LirsCache : ITracedCache
 {
-    // 99 % of the room holds keys with short distances ("low": they stay), 1 % the rest ("high": the next to go). The
-    // stack holds the low ones and every key requested since the oldest of them, evicted ones included; a high key that
-    // is requested while it is still in the stack has a shorter distance than the low key at the bottom, and they swap.
-    // (Jiang & Zhang, "LIRS: An Efficient Low Inter-reference Recency Set Replacement Policy", SIGMETRICS 2002.)
+    // 99% of the capacity holds keys with a low reuse distance (LIR), and 1% holds the others (HIR), which are evicted
+    // first. The stack contains the LIR keys and every key that was requested after the oldest LIR key, even if
+    // evicted. An HIR key that is requested while it is in the stack has a lower reuse distance than the LIR key at the
+    // bottom, so the two swap roles.
+    // Source: Jiang and Zhang, "LIRS: An Efficient Low Inter-reference Recency Set Replacement Policy", SIGMETRICS
+    // 2002.
     private const int HighPart = 100;
     private const int FewestHigh = 2;
     private const int MostEvictedPerEntry = 2;
@@ -51,10 +53,10 @@ internal sealed class LirsCache : ITracedCache
 
     public void Dispose()
     {
-        // Nothing native is held.
+        // There are no unmanaged resources.
     }
 
-    /// <summary>Puts a key that was high, or not there, where it now belongs.</summary>
+    /// <summary>Pushes an HIR key or a missing key onto the stack, and classifies it as LIR or HIR.</summary>
     private void Place(uint key)
     {
         bool isShort = _stack.Contains(key);
@@ -89,7 +91,7 @@ internal sealed class LirsCache : ITracedCache
         if (_evicted.Count > _mostEvicted) _stack.Remove(_evicted.PopBack());
     }
 
-    /// <summary>Keeps a low key at the bottom of the stack.</summary>
+    /// <summary>Removes HIR keys from the bottom of the stack until an LIR key is at the bottom.</summary>
     private void Prune()
     {
         while (!_isLow[_stack.Back])

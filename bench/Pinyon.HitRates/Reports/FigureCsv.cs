@@ -4,7 +4,7 @@ using Pinyon.HitRates.Runs;
 
 namespace Pinyon.HitRates.Reports;
 
-/// <summary>The figures in the columns of reference.csv, so that whatever reads that reads these too.</summary>
+/// <summary>Formats results as CSV with the columns of reference.csv.</summary>
 internal static class FigureCsv
 {
     public static string Of(IEnumerable<Figure> figures, CacheDriver driver)

@@ -4,12 +4,12 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Reports;
 
-/// <summary>The figures for a reader: a line for each, and a table of sums.</summary>
+/// <summary>Formats results as text for the console.</summary>
 internal static class FigureText
 {
     private static readonly string[] Others = [ReferenceTable.Lru, "ARC", "WTLFU-D50", ReferenceTable.Optimum];
 
-    /// <summary>One cell, beside what others reached there.</summary>
+    /// <summary>Formats the miss ratio for one trace and size, beside those of the reference policies.</summary>
     public static string Line(Figure figure, ReferenceTable reference)
     {
         StringBuilder line = new();
@@ -24,7 +24,7 @@ internal static class FigureText
         return line.ToString();
     }
 
-    /// <summary>A line for each policy.</summary>
+    /// <summary>Formats one line per policy with the gap that the policy closed.</summary>
     public static string Summary(IEnumerable<(string Policy, GapClosed? Sum)> sums)
     {
         StringBuilder table = new();
@@ -40,7 +40,7 @@ internal static class FigureText
         return table.ToString();
     }
 
-    /// <summary>A line for each policy: what several runs had in the mean, at the least and at the most.</summary>
+    /// <summary>Formats one line per policy with the mean, minimum and maximum of several runs.</summary>
     public static string Spread(IEnumerable<(string Policy, GapClosed? Sum)> sums)
     {
         StringBuilder table = new("\n");

@@ -3,18 +3,22 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Reports;
 
-/// <summary>Which share of the misses between LRU and the optimum a policy removed.</summary>
-/// <param name="Share">The mean over traces of the mean over their cells.</param>
-/// <param name="Worst">The worst cell: misses against LRU, 0.05 is 5 % more.</param>
-/// <param name="NotWorse">Cells in which it missed no more than LRU.</param>
-/// <param name="Cells">All cells.</param>
+/// <summary>Summarizes how much of the gap between the miss ratios of LRU and the optimum a policy closes.</summary>
+/// <param name="Share">
+/// The closed fraction of the gap, averaged over the sizes of each trace and then over the traces.
+/// </param>
+/// <param name="Worst">The largest relative increase of misses over LRU; 0.05 means 5% more misses.</param>
+/// <param name="NotWorse">
+/// The number of trace and size combinations in which the policy had no more misses than LRU.
+/// </param>
+/// <param name="Cells">The number of trace and size combinations.</param>
 internal sealed record GapClosed(double Share, double Worst, int NotWorse, int Cells)
 {
-    // Where LRU is that near the optimum there is nothing to win, and the quotient is noise.
+    // If LRU's miss ratio is closer than this to the optimum, the closed fraction is mostly noise and is ignored.
     private const double SmallestGap = 0.02;
     private const double Rounding = 1e-8;
 
-    /// <summary>Sums up the figures of each policy, the best first.</summary>
+    /// <summary>Returns the summary of each policy, best first.</summary>
     public static IReadOnlyList<(string Policy, GapClosed? Sum)> ByPolicy(
         IEnumerable<Figure> figures, ReferenceTable reference) =>
     [
@@ -23,7 +27,9 @@ internal sealed record GapClosed(double Share, double Worst, int NotWorse, int C
             .OrderByDescending(row => row.Sum?.Share ?? double.NegativeInfinity),
     ];
 
-    /// <summary>Sums up the figures of one policy; null without a reference for any of them.</summary>
+    /// <summary>
+    /// Summarizes the results of one policy. Returns null if none of the results has a reference value.
+    /// </summary>
     public static GapClosed? Of(IEnumerable<Figure> figures, ReferenceTable reference)
     {
         Dictionary<string, List<double>> shares = [];
@@ -46,7 +52,10 @@ internal sealed record GapClosed(double Share, double Worst, int NotWorse, int C
         return new GapClosed(mean, worst, notWorse, cells);
     }
 
-    /// <summary>The share of one cell; null if there is no reference, or next to no gap.</summary>
+    /// <summary>
+    /// Returns the closed fraction of the gap for one result, or null if there is no reference or the gap is
+    /// negligible.
+    /// </summary>
     public static double? ShareOf(Figure figure, ReferenceTable reference)
     {
         double? gap = reference.MissRatio(figure.Trace, figure.Size, ReferenceTable.Lru)

@@ -1,6 +1,6 @@
 namespace Pinyon.HitRates.Runs;
 
-/// <summary>What a policy missed in one cell: one trace, one size.</summary>
+/// <summary>The number of misses of one policy for one trace and cache size.</summary>
 internal sealed record Figure(string Trace, int Requests, int Unique, int Size, string Policy, long Misses)
 {
     public double MissRatio => (double)Misses / Requests;

@@ -3,17 +3,17 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Runs;
 
-/// <summary>The misses of a cache that knows the future.</summary>
+/// <summary>Computes the misses of Belady's offline algorithm, which knows all future requests.</summary>
 internal static class Optimum
 {
-    // Who is asked for again last goes, the request's own key among them (Belady 1966, with bypass). With entries of
-    // one size nothing misses less; with several it is a good rule and no more than that.
+    // Evicts the key whose next request is farthest away, which may be the requested key itself (Belady 1966, with
+    // bypass). This is optimal for entries of equal size, and only a good heuristic for different sizes.
 
-    /// <summary>The misses within a budget of bytes.</summary>
+    /// <summary>Returns the number of misses for a cache of <paramref name="budget"/> bytes.</summary>
     public static long Misses(Trace trace, long budget)
     {
         int[] next = NextUses(trace);
-        int[] held = new int[trace.Unique];   // the charge; 0 = not there
+        int[] held = new int[trace.Unique]; // The charge of each key, or 0 if it is not cached.
         int[] due = new int[trace.Unique];
         PriorityQueue<uint, int> latest = new();
         long charged = 0;
@@ -30,7 +30,7 @@ internal static class Optimum
             while (charged > budget)
             {
                 latest.TryDequeue(out uint victim, out int negated);
-                if (held[victim] == 0 || due[victim] != -negated) continue;   // gone, or asked for since
+                if (held[victim] == 0 || due[victim] != -negated) continue; // Outdated queue item.
                 charged -= held[victim];
                 held[victim] = 0;
             }

@@ -4,7 +4,7 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Runs;
 
-/// <summary>Runs every policy over every cell, some cells at a time.</summary>
+/// <summary>Runs every policy for every combination of trace and cache size, in parallel.</summary>
 internal sealed class TraceRun(HitRatesOptions options, ReferenceTable reference)
 {
     private const string OwnLru = "lru";
@@ -15,12 +15,12 @@ internal sealed class TraceRun(HitRatesOptions options, ReferenceTable reference
 
     private int Fewest => Math.Max(options.Fewest, IsInBytes ? CacheDrivers.FewestEntriesInBytes : 0);
 
-    // Within bytes LRU is what the others are compared with, so it is run in any case.
+    // With a byte budget, the store's own LRU is the baseline, so it always runs.
     private IEnumerable<string> Policies =>
         (options.Policies.Count > 0 ? options.Policies : CacheKinds.Names)
             .Union(IsInBytes ? [OwnLru] : [], StringComparer.Ordinal);
 
-    /// <summary>The figures, cell by cell, each as soon as it is known and those before are.</summary>
+    /// <summary>Yields the results in order, each as soon as it is available.</summary>
     public IEnumerable<Figure> Figures() =>
         Partitioner.Create(Cells(), EnumerablePartitionerOptions.NoBuffering)
             .AsParallel()

@@ -1,19 +1,24 @@
 namespace Pinyon.HitRates.Streams;
 
-/// <summary>Writes down requests of simple kinds, for a cache of a given size. Same seed, same requests.</summary>
+/// <summary>
+/// Generates synthetic request patterns. All lengths are multiples of the cache's capacity, and the same seed produces
+/// the same requests.
+/// </summary>
 internal sealed class RequestWriter(int entries, int seed)
 {
     private readonly List<uint> _keys = [];
     private readonly Random _random = new(seed);
     private uint _nextKey;
 
-    /// <summary>How many entries the cache holds: the unit of all lengths.</summary>
+    /// <summary>The capacity of the cache in entries, which is the unit of all lengths.</summary>
     public int Entries { get; } = entries;
 
-    /// <summary>A copy of what was written so far.</summary>
+    /// <summary>A copy of the requests generated so far.</summary>
     public uint[] Keys => [.. _keys];
 
-    /// <summary>A key that was never requested; those after it are reserved with it.</summary>
+    /// <summary>
+    /// Reserves a range of unused keys, <paramref name="fillings"/> times the capacity long, and returns the first key.
+    /// </summary>
     public uint NewKeys(double fillings)
     {
         uint first = _nextKey;
@@ -21,7 +26,7 @@ internal sealed class RequestWriter(int entries, int seed)
         return first;
     }
 
-    /// <summary>That share of the cache's entries, at least one.</summary>
+    /// <summary>Converts a multiple of the capacity to a count of at least one.</summary>
     public int Of(double fillings) => Math.Max((int)(fillings * Entries), 1);
 
     /// <summary>Requests the same keys in the same order, again and again.</summary>
@@ -31,7 +36,9 @@ internal sealed class RequestWriter(int entries, int seed)
         for (int i = 0; i < Of(requests); i++) _keys.Add(first + (uint)(i % Of(keys)));
     }
 
-    /// <summary>Requests each key twice, some other keys apart, and then never again.</summary>
+    /// <summary>
+    /// Requests each key exactly twice, with <paramref name="apart"/> times the capacity of new keys in between.
+    /// </summary>
     public void Recency(double apart, double requests)
     {
         int distance = Of(apart);
@@ -43,7 +50,7 @@ internal sealed class RequestWriter(int entries, int seed)
         }
     }
 
-    /// <summary>Requests few keys often, by Zipf's law.</summary>
+    /// <summary>Requests keys from a Zipf distribution.</summary>
     public void Popular(ZipfKeys keys, double requests)
     {
         for (int i = 0; i < Of(requests); i++) _keys.Add(keys.Draw(_random));
@@ -56,10 +63,10 @@ internal sealed class RequestWriter(int entries, int seed)
         for (int i = 0; i < Of(requests); i++) _keys.Add(first + (uint)i);
     }
 
-    /// <summary>Interleaves two streams of this writer at random.</summary>
-    /// <param name="share">The first one's share of the requests, 0 to 1.</param>
-    /// <param name="one">Writes the first.</param>
-    /// <param name="other">Writes the second; the mixture ends when either does.</param>
+    /// <summary>Interleaves two request patterns at random, until either is exhausted.</summary>
+    /// <param name="share">The first pattern's share of the requests, from 0 to 1.</param>
+    /// <param name="one">Generates the first pattern with this writer.</param>
+    /// <param name="other">Generates the second pattern with this writer.</param>
     public void Mix(double share, Action one, Action other)
     {
         Queue<uint> first = Recorded(one);

@@ -2,12 +2,14 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.HitRates.Streams;
 
-/// <summary>Made-up request streams by name: loops, changes of phase and scans, each sized by the cache.</summary>
+/// <summary>
+/// The named synthetic request streams: loops, phase changes and scans, each scaled to the cache size.
+/// </summary>
 internal static class StreamKinds
 {
-    // Lengths are in fillings of the cache. LIRS needs one pass of a loop; a policy that adapts needs evidence first:
-    // about one filling of misses more at the start of a loop, and two to three when one loop follows another. Streams
-    // are long enough for that to be a few percent, and not for a policy that takes dozens of fillings.
+    // Lengths are multiples of the cache's capacity. LIRS learns a loop in one pass. An adaptive policy needs about one
+    // capacity of extra misses at the start of a loop, and two to three when one loop follows another. The streams are
+    // long enough that this costs only a few percent, but short enough to expose a policy that adapts much more slowly.
     private const int Long = 500;
     private const int Phase = 100;
 
@@ -77,7 +79,7 @@ internal static class StreamKinds
 
     public static IReadOnlyList<string> Names { get; } = [.. Kinds.Keys];
 
-    /// <summary>The requests of a stream for a cache of so many entries.</summary>
+    /// <summary>Generates the named stream for a cache with a capacity of <paramref name="entries"/>.</summary>
     public static Trace Make(string name, int entries, int seed)
     {
         RequestWriter writer = new(entries, seed);

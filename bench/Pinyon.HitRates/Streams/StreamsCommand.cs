@@ -51,19 +51,19 @@ internal sealed class StreamsCommand
 
     private readonly Option<int> _jobs = new("--jobs")
     {
-        Description = "Cells to run at a time",
+        Description = "The number of simulations to run in parallel",
         HelpName = "N",
         DefaultValueFactory = _ => Environment.ProcessorCount,
     };
 
-    /// <summary>Puts the command together.</summary>
+    /// <summary>Builds the command.</summary>
     public StreamsCommand()
     {
         _streams.AcceptOnlyFromAmong([.. StreamKinds.Names]);
         _policy.AcceptOnlyFromAmong([.. EvictionPolicies.Names]);
         _driver.AcceptOnlyFromAmong(CacheDrivers.NameOf(CacheDriver.Policy), CacheDrivers.NameOf(CacheDriver.Store));
         Command = new Command(
-            "streams", "Runs a policy over made-up loops, changes of phase and scans, beside LRU, D20 and LIRS")
+            "streams", "Runs a policy over synthetic loops, phase changes and scans, beside LRU, D20 and LIRS")
         {
             _streams, _policy, _sizes, _driver, _seed, _runs, _jobs,
         };

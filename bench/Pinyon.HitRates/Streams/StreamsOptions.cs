@@ -2,7 +2,7 @@ using Pinyon.HitRates.Caches;
 
 namespace Pinyon.HitRates.Streams;
 
-/// <summary>Which made-up streams to run through what.</summary>
+/// <summary>The options of the <c>streams</c> command, which replays synthetic request streams.</summary>
 internal sealed record StreamsOptions
 {
     /// <summary>Names of streams; all if empty.</summary>
@@ -10,15 +10,15 @@ internal sealed record StreamsOptions
 
     public required string Policy { get; init; }
 
-    /// <summary>Entries in the cache.</summary>
+    /// <summary>The cache sizes in entries.</summary>
     public required IReadOnlyList<int> Sizes { get; init; }
 
-    /// <summary>What the policy runs in; always counted in entries.</summary>
+    /// <summary>Whether the policy runs alone or in a store. Both are limited by the number of entries.</summary>
     public CacheDriver Driver { get; init; }
 
     public int Seed { get; init; }
 
-    /// <summary>How many seeds.</summary>
+    /// <summary>The number of repetitions, each with the next seed.</summary>
     public int Runs { get; init; } = 1;
 
     public int Jobs { get; init; } = 1;

@@ -5,12 +5,12 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.HitRates.Streams;
 
-/// <summary>Runs a policy and three references over made-up streams.</summary>
+/// <summary>Replays synthetic streams through one policy and three reference policies.</summary>
 internal sealed class StreamsRun(StreamsOptions options)
 {
     private IReadOnlyList<string> Names => options.Streams.Count > 0 ? options.Streams : StreamKinds.Names;
 
-    /// <summary>A figure for each stream, size and seed, in this order.</summary>
+    /// <summary>Returns one result for each stream, size and seed, in that order.</summary>
     public IReadOnlyList<StreamFigure> Figures() =>
     [
         .. Names

@@ -2,7 +2,9 @@ using System.Text;
 
 namespace Pinyon.HitRates.Streams;
 
-/// <summary>The figures as a table: means over the seeds, and how far the policy is from the best reference.</summary>
+/// <summary>
+/// Formats a table of the mean miss ratios over all seeds, and the policy's distance from the best reference.
+/// </summary>
 internal static class StreamsText
 {
     private const double Bound = 1.1;

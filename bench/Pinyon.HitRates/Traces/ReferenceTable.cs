@@ -4,7 +4,8 @@ using System.Globalization;
 namespace Pinyon.HitRates.Traces;
 
 /// <summary>
-/// The miss ratios to compare with, by trace, size and policy: those of one source in a file, or those set.
+/// The reference miss ratios by trace, cache size and policy. They are read from reference.csv, or computed during a
+/// run with a byte budget.
 /// </summary>
 internal sealed class ReferenceTable
 {

@@ -2,7 +2,9 @@ using System.IO.Compression;
 
 namespace Pinyon.HitRates.Traces;
 
-/// <summary>Reads traces: gzip of variable-length numbers, each the zig-zag coded step from the one before.</summary>
+/// <summary>
+/// Reads trace files: gzip streams of LEB128 numbers, each the zigzag-encoded difference from the previous value.
+/// </summary>
 internal static class TraceFile
 {
     private const string KeysEnding = ".keys.zzd.gz";

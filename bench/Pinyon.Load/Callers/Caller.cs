@@ -3,25 +3,27 @@ using Pinyon.Load.Targets;
 
 namespace Pinyon.Load.Callers;
 
-/// <summary>One of many concurrent callers: sends a request, reads the answer, sends the next.</summary>
-/// <param name="target">Where to send them.</param>
-/// <param name="source">The requests.</param>
-/// <param name="pace">Says when to send each; null: at once.</param>
-/// <param name="time">The clock of the latencies.</param>
+/// <summary>
+/// One of many concurrent callers. Each sends a request and waits for the response before it sends the next.
+/// </summary>
+/// <param name="target">The servers under load.</param>
+/// <param name="source">Generates the requests.</param>
+/// <param name="pace">The schedule of the requests, or null to send each request as soon as possible.</param>
+/// <param name="time">The clock that measures latency.</param>
 internal sealed class Caller(ITarget target, RequestSource source, Pace? pace, TimeProvider time)
 {
     private long _finished;
     private long _failed;
 
-    /// <summary>To be read only after the caller has ended.</summary>
+    /// <summary>The statistics of this caller. Read them only after <see cref="RunAsync"/> has completed.</summary>
     public CallerFigures Figures { get; } = new();
 
-    /// <summary>Requests so far, including those of the warm-up.</summary>
+    /// <summary>The number of completed requests, including those of the warm-up.</summary>
     public long Finished => Volatile.Read(ref _finished);
 
     public long Failed => Volatile.Read(ref _failed);
 
-    /// <summary>Sends requests until the measured time is over, then waits for the last answer.</summary>
+    /// <summary>Sends requests until the measurement window closes, then waits for the last response.</summary>
     public async Task RunAsync(MeasuredTime measured, CancellationToken cancellationToken)
     {
         var request = new LoadRequest();
@@ -53,8 +55,8 @@ internal sealed class Caller(ITarget target, RequestSource source, Pace? pace, T
         }
     }
 
-    // Failures of the warm-up that count anyway: a wrong value is wrong at any time, and a request that fails in
-    // the measured time belongs to it.
+    // Two kinds of failure count even if the request started during the warm-up: a wrong value, and a failure that
+    // occurs inside the measurement window.
     private bool CountsAnyway(in Outcome outcome, MeasuredTime measured) =>
         outcome.Error == Outcome.WrongValue || (outcome.Error is not null && time.GetTimestamp() >= measured.Begin);
 }

@@ -1,6 +1,8 @@
 namespace Pinyon.Load.Callers;
 
-/// <summary>Requests that start in this interval count. Both ends are timestamps of the run's clock.</summary>
+/// <summary>
+/// The interval in which a request must start to be measured. Both bounds are <see cref="TimeProvider"/> timestamps.
+/// </summary>
 internal sealed record MeasuredTime(long Begin, long End)
 {
     public static MeasuredTime After(TimeProvider time, double warmupSeconds, double seconds)

@@ -1,20 +1,21 @@
 namespace Pinyon.Load.Callers;
 
-/// <summary>The times at which one caller sends its requests.</summary>
+/// <summary>The fixed schedule on which one caller sends its requests in an open-loop run.</summary>
 /// <remarks>
-/// A request that has to wait for the caller's last answer counts from the time at which it was due: so a stall of the
-/// server counts for all requests that it delays. If the caller is merely woken late, that is no latency of the server.
+/// If a request is delayed by the previous response, its latency counts from its scheduled time. A server stall
+/// therefore shows in every request that it delays, which avoids coordinated omission. A late timer does not count as
+/// server latency.
 /// </remarks>
 /// <param name="time">The clock.</param>
-/// <param name="interval">From one request to the next.</param>
-/// <param name="first">From now to the first one.</param>
+/// <param name="interval">The time between two requests.</param>
+/// <param name="first">The delay before the first request.</param>
 internal sealed class Pace(TimeProvider time, TimeSpan interval, TimeSpan first)
 {
     private readonly long _start = time.GetTimestamp();
     private long _sent;
 
     /// <summary>Waits until the next request is due.</summary>
-    /// <returns>The timestamp from which its latency counts.</returns>
+    /// <returns>The timestamp from which the request's latency is measured.</returns>
     public async ValueTask<long> NextAsync(CancellationToken cancellationToken)
     {
         TimeSpan due = first + (interval * _sent++);

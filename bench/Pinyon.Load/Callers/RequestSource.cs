@@ -5,10 +5,12 @@ using Pinyon.Load.Targets;
 
 namespace Pinyon.Load.Callers;
 
-/// <summary>Draws one caller's requests: the same ones for the same seed and caller.</summary>
+/// <summary>
+/// Generates the random requests of one caller. The same seed and caller number produce the same requests.
+/// </summary>
 internal sealed class RequestSource(LoadOptions options, IKeyChooser keys, int servers, int caller)
 {
-    // Consecutive seeds could make similar sequences; the checksum spreads them.
+    // Hashes the seed, because consecutive seeds could produce similar sequences.
     private readonly Random _random = new((int)(BitOperations.Crc32C((uint)options.Seed, (uint)caller) >> 1));
 
     public void Next(LoadRequest request)

@@ -2,12 +2,14 @@ using Pinyon.Load.Targets;
 
 namespace Pinyon.Load.Figures;
 
-/// <summary>The outcomes of the requests of one caller, or of all callers.</summary>
+/// <summary>Request counts, latencies and errors of one caller, or merged for all callers.</summary>
 internal sealed class CallerFigures
 {
     private readonly Dictionary<string, long> _errors = new(StringComparer.Ordinal);
 
-    /// <summary>Latencies of the requests that succeeded; those that failed are only counted.</summary>
+    /// <summary>
+    /// The latencies of successful requests. Failed requests are only counted, in <see cref="Errors"/>.
+    /// </summary>
     public LatencyHistogram Latency { get; } = new();
 
     public long Requests => Latency.Count;
@@ -18,7 +20,7 @@ internal sealed class CallerFigures
 
     public long Misses { get; private set; }
 
-    /// <summary>How many requests failed, by kind.</summary>
+    /// <summary>The number of failed requests by error text.</summary>
     public IReadOnlyDictionary<string, long> Errors => _errors;
 
     public void Record(LoadRequest request, in Outcome outcome, long nanoseconds)

@@ -1,22 +1,25 @@
 namespace Pinyon.Load.Figures;
 
-/// <summary>CPU time of the servers and of this process since a moment.</summary>
+/// <summary>Measures the CPU time that the servers and this process have used since the meter was created.</summary>
 internal sealed class CpuMeter
 {
     private readonly (int Id, TimeSpan? Before)[] _servers;
     private readonly TimeSpan _ownBefore;
 
-    /// <summary>The first moment.</summary>
+    /// <summary>Starts measuring this process and the processes with the given IDs.</summary>
     public CpuMeter(IReadOnlyList<int> serverIds)
     {
         _servers = [.. serverIds.Select(id => (id, ProcessCpu.Read(id)))];
         _ownBefore = Environment.CpuUsage.TotalTime;
     }
 
-    /// <summary>CPU time of this process since then.</summary>
+    /// <summary>The CPU time that this process has used since the meter was created.</summary>
     public TimeSpan Own => Environment.CpuUsage.TotalTime - _ownBefore;
 
-    /// <summary>CPU time of all servers together since then; null if none was named or one has exited.</summary>
+    /// <summary>
+    /// Returns the total CPU time of the servers since the meter was created, or null if there are no servers or one
+    /// has exited.
+    /// </summary>
     public TimeSpan? Servers()
     {
         TimeSpan sum = TimeSpan.Zero;

@@ -18,7 +18,7 @@ internal sealed class LatencyHistogram
     //
     // The layout is that of Gil Tene's HdrHistogram.
 
-    /// <summary>A quantile differs from the exact one by at most this share of it.</summary>
+    /// <summary>The maximum relative error of a quantile.</summary>
     public const double ErrorBound = 1.0 / (2 << SubBits);
 
     private const int SubBits = 7;
@@ -58,8 +58,10 @@ internal sealed class LatencyHistogram
         Count += other.Count;
     }
 
-    /// <summary>The smallest duration that at least this share of all does not exceed; 0 if empty.</summary>
-    /// <returns>In nanoseconds.</returns>
+    /// <summary>
+    /// Returns the smallest duration in nanoseconds that at least the fraction <paramref name="share"/> of the recorded
+    /// durations does not exceed, or 0 if the histogram is empty.
+    /// </summary>
     public long Quantile(double share)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(share);
@@ -80,7 +82,7 @@ internal sealed class LatencyHistogram
         return Math.Min(MiddleOf(index), _max);
     }
 
-    /// <summary>The same as a time, rounded to 100 ns.</summary>
+    /// <summary>Returns <see cref="Quantile"/> as a <see cref="TimeSpan"/>, rounded to 100 ns.</summary>
     public TimeSpan QuantileTime(double share) => ToTime(Quantile(share));
 
     private static int IndexOf(long value)

@@ -14,7 +14,9 @@ internal static class ProcessCpu
     private const int UserTicks = 14 - 3;
     private const int SystemTicks = 15 - 3;
 
-    /// <summary>User and system time of all threads of a process; null if no process has this id.</summary>
+    /// <summary>
+    /// Returns the user and system time of all threads of a process, or null if no process has this ID.
+    /// </summary>
     public static TimeSpan? Read(int processId)
     {
         try
@@ -27,7 +29,9 @@ internal static class ProcessCpu
         }
     }
 
-    /// <summary>Parses the text of the file; null if it has another form.</summary>
+    /// <summary>
+    /// Returns the user and system time from the content of <c>/proc/PID/stat</c>, or null if the content is malformed.
+    /// </summary>
     public static TimeSpan? Parse(string stat)
     {
         int bracket = stat.LastIndexOf(')');

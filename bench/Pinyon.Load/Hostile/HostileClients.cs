@@ -3,28 +3,32 @@ using System.Net.Sockets;
 
 namespace Pinyon.Load.Hostile;
 
-/// <summary>Many connections of one <see cref="HostileKind"/>, until they are disposed.</summary>
+/// <summary>Opens many connections of one <see cref="HostileKind"/>, and holds them open until disposed.</summary>
 internal sealed class HostileClients : IDisposable
 {
-    /// <summary>So small that a client which reads nothing soon holds the server up.</summary>
+    /// <summary>
+    /// The receive buffer size in bytes. It is small so that a client that never reads soon blocks the server's writes.
+    /// </summary>
     private const int ReceiveBuffer = 4 << 10;
 
-    /// <summary>Where connections to this machine come from: no member has it. macOS has one loopback address only.
+    /// <summary>
+    /// The source address of loopback connections. It differs from the members' address, except on macOS, which has
+    /// only one loopback address.
     /// </summary>
     private static readonly IPEndPoint Stranger =
         new(OperatingSystem.IsMacOS() ? IPAddress.Loopback : IPAddress.Parse("127.0.0.66"), 0);
 
     private readonly List<Socket> _sockets = [];
 
-    /// <summary>Connections that the node took at first; it may have closed them since.</summary>
+    /// <summary>The number of connections that were established. The node may have closed some of them since.</summary>
     public int Opened => _sockets.Count;
 
-    /// <summary>Opens connections one after another, and has each send its bytes.</summary>
-    /// <param name="kind">What they do.</param>
-    /// <param name="address">Where to connect.</param>
-    /// <param name="count">How many to open.</param>
-    /// <param name="perSecond">How many to open in a second at most.</param>
-    /// <param name="cancellationToken">Ends the opening.</param>
+    /// <summary>Opens connections one after another, and sends the bytes of <paramref name="kind"/> on each.</summary>
+    /// <param name="kind">The behavior of the connections.</param>
+    /// <param name="address">The address of the node.</param>
+    /// <param name="count">The number of connections to attempt.</param>
+    /// <param name="perSecond">The maximum number of attempts per second.</param>
+    /// <param name="cancellationToken">Stops opening further connections.</param>
     public async Task OpenAsync(
         HostileKind kind, IPEndPoint address, int count, int perSecond, CancellationToken cancellationToken)
     {
@@ -44,7 +48,7 @@ internal sealed class HostileClients : IDisposable
             }
             catch (SocketException)
             {
-                socket.Dispose();   // refused, as it should be at some point
+                socket.Dispose(); // The node is expected to refuse connections at some point.
             }
         }
     }

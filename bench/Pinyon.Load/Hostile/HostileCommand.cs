@@ -4,7 +4,7 @@ using Pinyon.Load.Options;
 
 namespace Pinyon.Load.Hostile;
 
-/// <summary>The command that opens connections which mean a node harm, while others measure it.</summary>
+/// <summary>The <c>hostile</c> command, which opens abusive connections to test how a node copes with them.</summary>
 internal static class HostileCommand
 {
     public static Command Make()
@@ -16,7 +16,7 @@ internal static class HostileCommand
         kind.AcceptOnlyFromAmong([.. HostileKind.All.Select(each => each.Name)]);
         var address = new Argument<string>("address")
         {
-            Description = "The node's port of members, or that of clients for: " + string.Join(
+            Description = "The node's peer port, or its HTTP port for: " + string.Join(
                 ", ", HostileKind.All.Where(each => !each.IsMember).Select(each => each.Name)),
             HelpName = "IP:PORT",
         };
@@ -29,12 +29,12 @@ internal static class HostileCommand
         };
         var seconds = new Option<double>("--seconds")
         {
-            Description = "How long they stay, from the first one on",
+            Description = "How long to hold the connections, counted from the first one",
             HelpName = "N",
             DefaultValueFactory = _ => 15,
             CustomParser = ValueReaders.Number(0.1, 86_400),
         };
-        var command = new Command("hostile", "Opens connections that mean a node harm. Never for nodes of others.")
+        var command = new Command("hostile", "Opens abusive connections. Use it only against your own nodes.")
         {
             kind, address, connections, seconds,
         };

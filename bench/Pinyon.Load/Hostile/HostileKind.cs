@@ -2,17 +2,21 @@ using System.Text;
 
 namespace Pinyon.Load.Hostile;
 
-/// <summary>What a client does that means a node harm.</summary>
-/// <param name="Name">Its name on the command line.</param>
-/// <param name="IsMember">Whether it comes to the port of members, and not to that of clients.</param>
-/// <param name="Bytes">What each connection sends; it reads nothing, and stays.</param>
-/// <param name="Description">For people.</param>
+/// <summary>One kind of abusive client behavior.</summary>
+/// <param name="Name">The name on the command line.</param>
+/// <param name="IsMember">True if the client connects to the peer port, false if it connects to the HTTP port.</param>
+/// <param name="Bytes">The bytes that each connection sends. The connection then stays open and never reads.</param>
+/// <param name="Description">The help text.</param>
 internal sealed record HostileKind(string Name, bool IsMember, byte[] Bytes, string Description)
 {
-    /// <summary>A key whose value has 8 MB, for those that read it.</summary>
+    /// <summary>
+    /// The key under which the test must store a value of 8 MB, for the kinds that request a large value.
+    /// </summary>
     public const string LongKey = "hostile-long";
 
-    /// <summary>A key whose value has 60 KB.</summary>
+    /// <summary>
+    /// The key under which the test must store a value of 60 KB, for the kinds that request a small value.
+    /// </summary>
     public const string ShortKey = "hostile-short";
 
     private const int Streams = 100;
@@ -22,15 +26,15 @@ internal sealed record HostileKind(string Name, bool IsMember, byte[] Bytes, str
     public static HostileKind[] All { get; } =
     [
         Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request and stays"),
-        Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's head"),
+        Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's headers"),
         Client("body", $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {Announced}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
             "announces a body of 60 MB and sends 1 KB"),
         Client("reader", $"GET /{LongKey} HTTP/1.1\r\nHost: a\r\n\r\n", "asks for 8 MB and reads nothing"),
-        Member("silent", "says nothing"),
-        Member("byte", "sends the first byte of a lane", (byte)'p'),
+        Member("silent", "sends nothing"),
+        Member("byte", "sends the first byte of the peer protocol's preface", (byte)'p'),
         Member("preface", "sends the preface of HTTP/2", Http2Bytes.Preface),
         Member("tls", "sends the beginning of a TLS handshake", 0x16, 0x03, 0x01, 0x02),
-        Member("lane", "opens a lane and asks nothing", LaneBytes.Hello),
+        Member("hello", "opens a peer connection and sends no request", LaneBytes.Hello),
         Member("frame", "sends 1 MB of a frame, but not its end",
             [.. LaneBytes.Hello, .. LaneBytes.Frame(1, new byte[Frame - 1], Frame)]),
         Member("unread", "asks for 100 values of 60 KB and reads nothing",

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Pinyon.Load.Hostile;
 
-/// <summary>Frames of HTTP/2, put together by hand.</summary>
+/// <summary>Encodes HTTP/2 frames by hand, so that a hostile client can violate the protocol.</summary>
 internal static class Http2Bytes
 {
     private const byte Data = 0;
@@ -24,15 +24,15 @@ internal static class Http2Bytes
     public static byte[] Preface { get; } =
         [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(Settings, 0, 0, [])];
 
-    /// <summary>Begins a call of the members' service for long messages.</summary>
+    /// <summary>Returns the HEADERS frame that starts a call of the bulk gRPC service.</summary>
     public static byte[] Call(int stream) => Frame(Headers, EndHeaders, stream, CallHeaders);
 
     public static byte[] Cancel(int stream) => Frame(Reset, 0, stream, CancelCode);
 
-    /// <summary>Sends the first chunk of a message.</summary>
-    /// <param name="stream">The call's stream; odd.</param>
-    /// <param name="announced">The length that the message claims to have.</param>
-    /// <param name="begin">Its first bytes, 128 to 16,000.</param>
+    /// <summary>Returns a DATA frame with the first chunk of a large message.</summary>
+    /// <param name="stream">The stream ID of the call, which must be odd.</param>
+    /// <param name="announced">The length in bytes that the message claims to have.</param>
+    /// <param name="begin">The first 128 to 16,000 bytes of the message.</param>
     public static byte[] FirstChunk(int stream, int announced, byte[] begin)
     {
         int length = sizeof(int) + begin.Length;
@@ -57,7 +57,7 @@ internal static class Http2Bytes
         return frame;
     }
 
-    // Never indexed, so there is no table to keep.
+    // Encodes an HPACK literal without indexing, so no dynamic table is needed.
     private static byte[] Header(string name, string value) =>
         [0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name), (byte)value.Length, .. Encoding.ASCII.GetBytes(value)];
 }

@@ -2,14 +2,14 @@ using System.Text;
 
 namespace Pinyon.Load.Hostile;
 
-/// <summary>Messages of the members' protocol, put together by hand: a stranger has no library that keeps rules.
-/// </summary>
+/// <summary>Encodes peer protocol messages by hand, so that a hostile client can violate the protocol.</summary>
 internal static class LaneBytes
 {
-    // hello    "pinyon lane " | oldest u16 | newest u16 | length u16 | instance u64 | clock u64 | name | refusal
-    // frame    length u32 | call u32 | kind u8 | message …
-    // request  length u16 | header | length u32 | group, holder, trace, number of items u32, items | values
-    // item     fields u16 | key | what the fields name
+    // Wire format:
+    //   hello    "pinyon lane " | oldest u16 | newest u16 | length u16 | run ID u64 | clock u64 | name | rejection
+    //   frame    length u32 | request ID u32 | type u8 | message …
+    //   request  length u16 | header | length u32 | group, lease holder, trace, item count u32, items | values
+    //   item     field mask u16 | key | the fields in the mask
 
     public const byte Get = 0;
     public const byte Set = 2;
@@ -42,11 +42,11 @@ internal static class LaneBytes
 
     public static byte[] Frame(int call, byte[] message) => Frame(call, message, message.Length);
 
-    /// <summary>A request about one key.</summary>
-    /// <param name="operation">What to do.</param>
+    /// <summary>Returns a request for one key, without the bytes of the value.</summary>
+    /// <param name="operation">The operation code, such as <see cref="Get"/>.</param>
     /// <param name="key">The key.</param>
-    /// <param name="valueLength">Length of the value that follows; 0: none.</param>
-    /// <param name="version">Of the replicated state; 0: none.</param>
+    /// <param name="valueLength">The announced length of the value in bytes, or 0 for no value.</param>
+    /// <param name="version">The version of a replicated entry, or 0 for no entry state.</param>
     public static byte[] Request(byte operation, string key, int valueLength = 0, ulong version = 0)
     {
         byte[] meta = Write(writer =>
@@ -66,9 +66,9 @@ internal static class LaneBytes
             writer.Write((ushort)30);
             writer.Write(operation);
             writer.Write(Final);
-            writer.Write(0UL);               // ring
+            writer.Write(0UL); // ring checksum
             writer.Write(version);           // clock
-            writer.Write(ulong.MaxValue);    // not after
+            writer.Write(ulong.MaxValue); // write deadline
             writer.Write(0);                 // wait
             writer.Write(meta.Length);
             writer.Write(meta);
@@ -86,7 +86,7 @@ internal static class LaneBytes
     {
         writer.Write(version);
         writer.Write((byte)0);
-        for (int i = 0; i < 4; i++) writer.Write(0UL);   // refresh, grace, term, view
+        for (int i = 0; i < 4; i++) writer.Write(0UL); // refresh time, stale-if-error time, term, view
     }
 
     private static void WriteText(BinaryWriter writer, ReadOnlySpan<byte> text)

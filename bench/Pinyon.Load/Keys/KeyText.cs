@@ -2,7 +2,7 @@ using System.Buffers.Text;
 
 namespace Pinyon.Load.Keys;
 
-/// <summary>A key's number as the key itself: <c>key-0</c>, <c>key-1</c> …; plain in URLs and in JSON.</summary>
+/// <summary>Formats a key number as a key such as <c>key-17</c>, which needs no escaping in URLs or JSON.</summary>
 internal static class KeyText
 {
     /// <summary>The maximum number of keys, which bounds their length.</summary>
@@ -12,7 +12,7 @@ internal static class KeyText
 
     private static ReadOnlySpan<byte> Prefix => "key-"u8;
 
-    /// <summary>Writes the key; returns how many bytes it has.</summary>
+    /// <summary>Writes the key as UTF-8, and returns its length in bytes.</summary>
     public static int Write(int key, Span<byte> destination)
     {
         Prefix.CopyTo(destination);

@@ -4,12 +4,12 @@ using Pinyon.Load.Keys;
 
 namespace Pinyon.Load.Options;
 
-/// <summary>The command line: every option with its shape, its default and its meaning.</summary>
+/// <summary>Defines the command-line options of the load generator, with their defaults and help texts.</summary>
 internal sealed class LoadCommand
 {
     private readonly Option<Uri[]?> _http = new("--http")
     {
-        Description = "Nodes to load over HTTP (SDCS dialect), each request to one of them at random",
+        Description = "Nodes to load over HTTP (SDCS API); each request goes to a random one",
         HelpName = "URL[,URL...]",
         CustomParser = ValueReaders.Urls,
     };
@@ -43,19 +43,19 @@ internal sealed class LoadCommand
     };
 
     private readonly Option<int> _callers = Whole(
-        "--callers", 1, 10_000, 32, "Callers at once; each sends a request as soon as it has the answer to its last");
+        "--callers", 1, 10_000, 32, "Concurrent callers; each waits for a response before its next request");
 
     private readonly Option<double?> _rate = new("--rate")
     {
-        Description = "Requests a second of all callers together, sent at their time whether or not others are "
-            + "answered; without it each caller sends its next request with the answer to its last",
+        Description = "Total requests per second, sent on a fixed schedule (open loop); without this option, "
+            + "callers send as fast as responses arrive",
         HelpName = "N",
         CustomParser = static result => ValueReaders.Number(1, 1_000_000)(result),
     };
 
     private readonly Option<double> _seconds = Real("--seconds", 0.1, 86_400, 10, "How long to measure");
 
-    private readonly Option<double> _warmup = Real("--warmup", 0, 3600, 2, "Seconds before that, which do not count");
+    private readonly Option<double> _warmup = Real("--warmup", 0, 3600, 2, "Seconds of load before measuring");
 
     private readonly Option<int> _keys = Whole("--keys", 1, KeyText.MaxKeys, 10_000, "Keys; all are written first");
 
@@ -103,7 +103,7 @@ internal sealed class LoadCommand
     };
 
     /// <summary>Builds the command.</summary>
-    /// <param name="run">Runs with options that were parsed; returns the exit code.</param>
+    /// <param name="run">Runs the load with the parsed options, and returns the exit code.</param>
     public LoadCommand(Func<LoadOptions, CancellationToken, Task<int>> run)
     {
         Root = new RootCommand(

@@ -19,15 +19,17 @@ internal sealed record LoadOptions
     /// </summary>
     public required IReadOnlyList<string> Members { get; init; }
 
-    /// <summary>The file with the secret of <see cref="Members"/>; null = they have none.</summary>
+    /// <summary>
+    /// The file with the cluster secret of <see cref="Members"/>, or null if the cluster has no secret.
+    /// </summary>
     public string? SecretFile { get; init; }
 
-    /// <summary>Whether peers are asked for keys that they have to load.</summary>
+    /// <summary>Whether each read requests a new key, so that the peer has to run its loader.</summary>
     public bool Loads { get; init; }
 
     public required int Callers { get; init; }
 
-    /// <summary>Requests a second of all callers; null: as many as are answered.</summary>
+    /// <summary>The total requests per second of all callers, or null to send as fast as responses arrive.</summary>
     public double? Rate { get; init; }
 
     public required double Seconds { get; init; }
@@ -43,7 +45,7 @@ internal sealed record LoadOptions
 
     public required KeyDistribution Distribution { get; init; }
 
-    /// <summary>Keys of one request.</summary>
+    /// <summary>The number of keys per request.</summary>
     public required int Batch { get; init; }
 
     public required int Seed { get; init; }

@@ -3,12 +3,12 @@ using Pinyon.Load.Values;
 
 namespace Pinyon.Load.Options;
 
-/// <summary>Rules between options; each option by itself is checked where it is read.</summary>
+/// <summary>Validates combinations of options. <see cref="ValueReaders"/> validates each option by itself.</summary>
 internal static class OptionRules
 {
     private const int MaxRequestBytes = 64 << 20;
 
-    /// <summary>Returns one sentence for everything that is wrong.</summary>
+    /// <summary>Returns one message for each validation error.</summary>
     public static IReadOnlyList<string> Faults(LoadOptions options) =>
     [
         .. Targets(options),

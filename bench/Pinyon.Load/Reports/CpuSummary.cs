@@ -1,8 +1,8 @@
 namespace Pinyon.Load.Reports;
 
-/// <summary>User and system CPU time of the servers or of this process.</summary>
-/// <param name="MicrosecondsPerRequest">Of the requests that succeeded; null if there were none.</param>
-/// <param name="BusyCores">How many cores it kept busy on average.</param>
+/// <summary>The user and system CPU time of the servers or of this process.</summary>
+/// <param name="MicrosecondsPerRequest">The CPU time per successful request, or null if no request succeeded.</param>
+/// <param name="BusyCores">The average number of busy cores.</param>
 internal sealed record CpuSummary(double? MicrosecondsPerRequest, double BusyCores)
 {
     public static CpuSummary From(TimeSpan used, long requests, TimeSpan elapsed) => new(

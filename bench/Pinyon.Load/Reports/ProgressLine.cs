@@ -7,7 +7,9 @@ internal sealed class ProgressLine(TextWriter output, bool isTerminal, TimeProvi
 
     private int _width;
 
-    /// <summary>Reports until the work has ended or failed, then clears the line on a terminal.</summary>
+    /// <summary>
+    /// Prints the progress every second until <paramref name="work"/> completes, then clears the line on a terminal.
+    /// </summary>
     public async Task FollowAsync(Task work, Func<string> tell)
     {
         using var timer = new PeriodicTimer(Interval, time);

@@ -8,10 +8,12 @@ internal sealed record Report
 {
     public required LoadOptions Options { get; init; }
 
-    /// <summary>From the beginning of the measured time until its last request was answered.</summary>
+    /// <summary>The time from the start of the measurement window until the last response.</summary>
     public required double MeasuredSeconds { get; init; }
 
-    /// <summary>Requests that succeeded; rates, latencies and CPU time are about these.</summary>
+    /// <summary>
+    /// The number of successful requests. Rates, latencies and CPU time per request refer to these requests.
+    /// </summary>
     public required long Requests { get; init; }
 
     public required double RequestsPerSecond { get; init; }

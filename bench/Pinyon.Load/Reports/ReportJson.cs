@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace Pinyon.Load.Reports;
 
-/// <summary>The report as JSON, one figure on a line so that a script can pick it out.</summary>
+/// <summary>Serializes a <see cref="Report"/> as indented JSON.</summary>
 [JsonSourceGenerationOptions(
     WriteIndented = true,
     UseStringEnumConverter = true,

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Pinyon.Load.Reports;
 
-/// <summary>The report as text, one topic on a line.</summary>
+/// <summary>Formats a <see cref="Report"/> as text for the console.</summary>
 internal static class ReportText
 {
     public static string Write(Report report)

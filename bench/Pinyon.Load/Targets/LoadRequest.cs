@@ -1,12 +1,12 @@
 namespace Pinyon.Load.Targets;
 
-/// <summary>The next request of a caller, which reuses the object.</summary>
+/// <summary>A request to send. Each caller reuses one instance to avoid allocations.</summary>
 internal sealed class LoadRequest
 {
-    /// <summary>Index of the server to send it to.</summary>
+    /// <summary>The index of the server that receives the request.</summary>
     public int Server { get; set; }
 
-    /// <summary>Read the keys; otherwise write a new value to each.</summary>
+    /// <summary>True to read the keys, false to write a new value to each key.</summary>
     public bool IsRead { get; set; }
 
     /// <summary>Makes the values of a write differ from those of the previous write.</summary>

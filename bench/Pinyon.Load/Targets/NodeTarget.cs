@@ -5,10 +5,10 @@ using Pinyon.Peering;
 
 namespace Pinyon.Load.Targets;
 
-/// <summary>A node embedded in this process, for keys that another member owns.</summary>
+/// <summary>Sends requests through a node that is embedded in this process, as an application would.</summary>
 /// <remarks>
-/// The same as in an application that embeds a node, with the hop to the owner in every request. No requests come to
-/// this node, so it does not listen.
+/// Only keys that other members own are used, so every request makes one hop. The node receives no requests, and
+/// therefore does not listen.
 /// </remarks>
 internal sealed class NodeTarget : ITarget
 {
@@ -49,7 +49,7 @@ internal sealed class NodeTarget : ITarget
 
     public bool SharesEntries => true;
 
-    /// <summary><c>NAME=HOST:PORT</c> as a member.</summary>
+    /// <summary>Parses a member from <c>NAME=HOST:PORT</c>.</summary>
     public static Member MemberOf(string text)
     {
         int sign = text.IndexOf('=', StringComparison.Ordinal);

@@ -1,11 +1,13 @@
 namespace Pinyon.Load.Targets;
 
 /// <summary>The outcome of one request.</summary>
-/// <param name="Error">The kind of failure in a few words, the same for all of its kind; null if it succeeded.</param>
-/// <param name="Misses">Keys that were not found. Not a failure: a cache may have evicted them.</param>
+/// <param name="Error">A short text by which failures are grouped, or null if the request succeeded.</param>
+/// <param name="Misses">
+/// The number of keys that were not found. A miss is not a failure, because a cache may evict entries.
+/// </param>
 internal readonly record struct Outcome(string? Error = null, int Misses = 0)
 {
-    /// <summary>The kind of failure where a value was never written under its key.</summary>
+    /// <summary>The error for a read that returned a value that was never written under its key.</summary>
     public const string WrongValue = "wrong value";
 
     public const string TimedOut = "timed out";

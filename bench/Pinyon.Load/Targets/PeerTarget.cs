@@ -6,16 +6,16 @@ using Pinyon.Peering;
 
 namespace Pinyon.Load.Targets;
 
-/// <summary>Members under load with peer requests: one for all keys of a request.</summary>
+/// <summary>Sends requests directly over the peer protocol, with all keys of a batch in one message.</summary>
 /// <remarks>
-/// Requests are marked final, so each member answers from its own store whether or not it owns the key (R1). Writes
-/// have no time limit, because a closed loop never sends late ones.
+/// Requests are marked as final, so a member serves them from its own store even if it does not own the key. Writes
+/// have no deadline.
 /// </remarks>
 internal sealed class PeerTarget : ITarget
 {
     private const string Group = "default";
 
-    /// <summary>The group of <c>--demo</c>, whose loader answers at once.</summary>
+    /// <summary>The group that the server's <c>--demo</c> flag adds. Its loader returns immediately.</summary>
     private const string LoadedGroup = "scores";
 
     private static readonly PeerHeader ReadHeader = new(RingChecksum: 0, Clock: 0, IsFinal: true, NotAfter: 0);
@@ -26,7 +26,7 @@ internal sealed class PeerTarget : ITarget
     private readonly ValueText _values;
     private readonly bool _verifies;
     private readonly bool _loads;
-    // No run asks for the keys of another, which are loaded already.
+    // Starts from the process ID, so that a run does not request keys that an earlier run has already loaded.
     private long _lastKey = (long)Environment.ProcessId << 32;
 
     public PeerTarget(LoadOptions options, ValueText values)
@@ -61,7 +61,7 @@ internal sealed class PeerTarget : ITarget
                 PeerFailure.Unreachable => Outcome.Unreachable,
                 PeerFailure.TimedOut => Outcome.TimedOut,
                 PeerFailure.TooLarge => "too large",
-                _ => "broken answer",
+                _ => "invalid reply",
             });
         }
     }
@@ -72,7 +72,7 @@ internal sealed class PeerTarget : ITarget
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>A load of a key that was never asked for.</summary>
+    /// <summary>Creates a load request for a key that was never requested before.</summary>
     private PeerRequest MakeLoad()
     {
         byte[] key = BitConverter.GetBytes(Interlocked.Increment(ref _lastKey));

@@ -4,12 +4,16 @@ using Pinyon.Load.Values;
 
 namespace Pinyon.Load.Targets;
 
-/// <summary>Keys and values as members of the JSON objects of the SDCS dialect.</summary>
+/// <summary>
+/// Writes and checks the JSON bodies of the SDCS compatibility API, in which each key is a property name.
+/// </summary>
 internal static class SdcsMember
 {
     private static ReadOnlySpan<byte> Colon => "\":\""u8;
 
-    /// <summary>The body of a POST: a new value for every key. Neither keys nor values need escapes.</summary>
+    /// <summary>
+    /// Returns the body of a POST with a new value for every key. Neither keys nor values need escaping.
+    /// </summary>
     public static byte[] WriteObject(LoadRequest request, ValueText values)
     {
         var body = new byte[2 + (request.Keys.Count * (KeyText.MaxLength + values.Size + 6))];
@@ -32,7 +36,9 @@ internal static class SdcsMember
         return body[..length];
     }
 
-    /// <summary>Whether the answer to a GET is an object with only this key and one of its values.</summary>
+    /// <summary>
+    /// Returns true if the response to a GET is an object that contains only this key, with a valid value.
+    /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> json, int key, ValueText values)
     {
         try

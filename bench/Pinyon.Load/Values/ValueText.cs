@@ -5,19 +5,19 @@ using Pinyon.Load.Keys;
 
 namespace Pinyon.Load.Values;
 
-/// <summary>Makes values, and checks later that a value that was read under a key was written under it.</summary>
+/// <summary>
+/// Generates self-checking values, so that a reader can verify that a value was written under its key.
+/// </summary>
 internal sealed class ValueText
 {
-    // Letters and digits only, so that a value is the same in JSON as it is by itself:
-    //
-    //   key-1234 tUcW9…filling…Zk0 1f2e3d4c
-    //   └ its key└ differs from    └ CRC-32C of all before, in hex
+    // Values need no escaping in JSON. The layout is:
+    //   key-1234 tUcW9…padding…Zk0 1f2e3d4c
+    //   └ key    └ differs from    └ CRC-32C of the preceding bytes, in hex
     //              write to write
-    //
-    // A value of another key begins with another name; a torn or mixed one has another checksum. A value that is too
-    // short for both is filling only.
+    // The key reveals a value of another key, and the checksum reveals a torn value. A value that is too small for both
+    // consists only of padding.
 
-    /// <summary>The least size of a value that can be checked.</summary>
+    /// <summary>The minimum size in bytes of a value that can be verified.</summary>
     public const int MinChecked = KeyText.MaxLength + 1 + ChecksumLength;
 
     private const int ChecksumLength = 8;
