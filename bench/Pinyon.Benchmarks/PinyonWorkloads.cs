@@ -14,6 +14,9 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
     /// <summary>The group of <see cref="IDistributedCache"/>. It has no near cache, so gets reach the owner.</summary>
     private const string RemoteGroup = "distributed";
 
+    /// <summary>A group with default options, for local gets.</summary>
+    private const string LocalGroup = "local";
+
     private readonly PinyonNode _node = services.GetRequiredService<PinyonNode>();
 
     private IEnumerable<string> LocalKeys => Keys.All.Where(IsLocal);
@@ -34,6 +37,7 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
             .UseStatic(members)
             .AddHybridCache()
             .AddDistributedCache()
+            .AddGroup(LocalGroup)
 #if PRERELEASE_API
             .AddGroup(RemoteGroup, group => group with { HotCopies = false });
 #else
@@ -64,7 +68,7 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
         "distributed" => await DistributedCacheWorkloads.CreateAsync(
             name, services.GetRequiredService<IDistributedCache>(), RemoteKeys),
         "peer" => await CreateGetsAsync(RemoteGroup, RemoteKeys),
-        "local" => await CreateGetsAsync("default", LocalKeys),
+        "local" => await CreateGetsAsync(LocalGroup, LocalKeys),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
