@@ -25,7 +25,7 @@ def size(count):
 
 
 def percent(share):
-    return f"{share:.1%}"
+    return f"{share:.1%}".replace("-0.0%", "0.0%")
 
 
 def table(header, rows, text_columns=1):

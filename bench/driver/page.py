@@ -85,6 +85,9 @@ def render_remote(page, data, chart_name, label):
         cpu = medians(subjects, "cpu")
         page.compare(f"{label} {case}: throughput", rates[case]["Pinyon"], without_pinyon(rates[case]), rate, best=max)
         page.compare(f"{label} {case}: CPU", cpu["Pinyon"], without_pinyon(cpu), duration)
+    case, subjects = next(iter(data.items()))
+    server_cpu = medians(subjects, "server_cpu")
+    page.compare(f"{label} {case}: server CPU only", server_cpu["Pinyon"], without_pinyon(server_cpu), duration)
 
 
 def render_peers(page, data):
@@ -136,7 +139,8 @@ def render_hybrid(page, data):
         each hit also checks the read lease. The other caches run with default options and without an L2 cache.
 
         The caches do different work for mutable values. Pinyon and Microsoft's HybridCache give each caller its own
-        copy. FusionCache by default returns the same instance to all callers, which must not modify it.""")
+        copy: Microsoft's deserializes the value, and Pinyon makes a shallow clone where that is safe, as for the single
+        object here. FusionCache by default returns the same instance to all callers, which must not modify it.""")
     for case, times in render_in_process(page, data, "hybrid").items():
         page.compare(f"L1 hit, {case}", times["Pinyon"], without_pinyon(times), duration)
 
@@ -174,8 +178,7 @@ def render_eviction(page, data):
         Public request traces are replayed through Pinyon's store at several cache sizes, counted in entries. Only the
         rows named Pinyon are measured by this run; w-tinylfu is the default policy. **All other rows are copied from
         the file reference.csv that accompanies the traces**, and were computed earlier for the same traces and sizes.
-        Pinyon's default policy was tuned on these traces, and the others were not, so expect a smaller advantage, or
-        a larger deficit, on your workload.
+        Pinyon's default policy was chosen and tuned with these traces, so the comparison favors it.
 
         The chart shows how much of the gap between LRU and the offline optimum (Belady's algorithm) each policy
         closes, averaged over sizes and then over traces. Sizes with a gap below {MIN_GAP:.0%} of the requests are left
@@ -262,7 +265,8 @@ def render_setup(page, setup):
         Unless a section says otherwise, a workload chooses uniformly from {KEY_COUNT:,} keys of {len(KEY_FORMAT % 0)}
         bytes with values of {len(VALUE)} bytes, and each caller waits for a response before it sends the next request.
         After a warm-up, the caches take turns for {setup["rounds"]} rounds. A figure is the median of the rounds.
-        The spread is the difference between the fastest and the slowest round, relative to the median.""")
+        The spread is the difference between the fastest and the slowest round, relative to the median. In a
+        chart with several cases, each case has its own scale.""")
 
 
 def render_summary(page, comparisons):
