@@ -1,30 +1,35 @@
 #!/usr/bin/env bash
-# Starts N nodes (default 3) of one cluster on this machine, in the foreground. Ctrl-C stops them all.
+# Starts N nodes (default 3) of one cluster on this machine, in the foreground. Ctrl-C stops all nodes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 readonly HTTP_BASE=9527 PEER_BASE=7946 MAX_NODES=64 READY_SECONDS=30
 export PINYON__MEMORY=${PINYON__MEMORY:-256MB} # so that several nodes fit on one machine
+export PINYON__LOG_LEVEL=${PINYON__LOG_LEVEL:-warning} # --log-level takes precedence
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
 usage() {
     cat <<EOF
-usage: ./run.sh [N] [FLAG ...]
+Usage: ./run.sh [N] [FLAG ...]
        ./run.sh demo
 
-  N        how many nodes, 1 to $MAX_NODES (default 3)
-  FLAG ... goes to every node, for example --demo; ./run.sh 1 --help lists them
-  demo     three nodes under load, their dashboard, and a key that kills one
+Builds pinyon-server and starts a cluster on 127.0.0.1.
 
-Node i answers HTTP on port $HTTP_BASE + i - 1 and its peers on port $PEER_BASE + i - 1,
-both on 127.0.0.1. They find each other by gossip, or as the flags say: --etcd,
---static or --members-file. With SKIP_BUILD=1 it starts what was built last.
+  N         the number of nodes, 1 to $MAX_NODES (default 3)
+  FLAG ...  passed to every node; "./run.sh 1 --help" lists the flags
+  demo      runs three nodes under load; press a key to kill one
+
+HTTP ports start at $HTTP_BASE and peer ports at $PEER_BASE. The nodes find each other by
+gossip, unless you pass --etcd, --static or --members-file.
+
+Only warnings and errors are logged. For more, pass --log-level information.
+Set SKIP_BUILD=1 to start the last build without building again.
 EOF
 }
 
 fail() { echo "run.sh: $*" >&2; exit 2; }
 
-# 1. What was asked for.
+# 1. Parse the arguments.
 count=3 project=src/Pinyon.Server
 case "${1:-}" in
     -h | --help) usage; exit 0 ;;
@@ -33,14 +38,13 @@ case "${1:-}" in
     *) count=$1; shift ;;
 esac
 [[ $count =~ ^[0-9]{1,3}$ ]] && ((10#$count >= 1 && 10#$count <= MAX_NODES)) ||
-    fail "N is a number from 1 to $MAX_NODES, not '$count'"
+    fail "N must be a number from 1 to $MAX_NODES, not '$count'"
 count=$((10#$count))
 [[ ${1:-} == -- ]] && shift
 command -v dotnet >/dev/null ||
     fail "the .NET SDK is missing: install .NET 10 from your distribution or from dotnet.microsoft.com"
 
-# 2. Whatever ends this script ends what it has started.
-scratch=$(mktemp -d)
+# 2. Stop the build and the nodes when this script exits for any reason.
 build=
 pids=()
 stop() {
@@ -48,101 +52,106 @@ stop() {
     [[ -z $build ]] || kill -TERM -- "-$build" 2>/dev/null || true
     for pid in "${pids[@]}"; do kill -TERM "$pid" 2>/dev/null || true; done
     for pid in $build "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
-    rm -rf "$scratch"
 }
 trap stop EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# 3. Build once, in a process group of its own, which Ctrl-C ends at once and whole.
+# 3. Build. Analyzers are off by default (Directory.Build.props). Most of the remaining time is spent JIT-compiling the
+# build tools, so one MSBuild process and one private compiler server build all projects, without JIT profiling.
+# The build runs in its own process group, so that one signal stops all of its processes.
 if [[ -z ${SKIP_BUILD:-} ]]; then
     echo "Building …"
     set -m
-    dotnet msbuild "$project" -restore -p:Configuration=Release -v:quiet -nologo \
-        -nodeReuse:false -p:UseSharedCompilation=false </dev/null & # "dotnet build" would print a summary
+    DOTNET_TieredPGO=0 dotnet msbuild "$project" -restore -p:Configuration=Release -v:quiet -nologo -m:1 \
+        -p:UseSharedCompilation=true -p:SharedCompilationId="pinyon-run-$$" </dev/null &
     build=$!
     set +m
     wait "$build" || fail "the build failed"
+    kill -TERM -- "-$build" 2>/dev/null || true # stops the compiler server
     build=
 fi
 if [[ $project == *Demo ]]; then
-    rm -r "$scratch"
     exec dotnet "$project/bin/Release/net10.0/Pinyon.Demo.dll"
 fi
 program=src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll
 [[ -e $program ]] || fail "nothing is built yet: run it once without SKIP_BUILD"
 server=(dotnet "$program")
-if [[ " $* " == *" --help "* ]]; then
-    "${server[@]}" --help
+if [[ " $* " =~ \ (--help|--help-all)\  ]]; then
+    "${server[@]}" "${BASH_REMATCH[1]}"
     exit 0
 fi
 
-# 4. Start the nodes, each with its name before every line of its log. The others join the first one.
+# 4. Start the nodes. The first node is the seed that the others join.
 
-# Puts a node's name before its lines. Outlives Ctrl-C, so that the last lines of a node are seen too.
 width=$((${#count} + 4))
+
+# Prefixes each log line with the node's name. Ignores Ctrl-C, so that the node's shutdown messages are printed too.
 prefix() {
     trap '' INT
     exec sed -u "s/^/$(printf "%-${width}s" "$1")| /"
 }
 
 join=(--join "127.0.0.1:$PEER_BASE")
-seen=1 # how many members the first node sees while it is the only one
+initial_members=1 # the member count that node1 reports before the other nodes start
 if [[ " $*" =~ \ --(etcd|static|members-file)[\ =] ]]; then
-    join=() seen='*'
+    join=() initial_members='*'
 fi
 
-own_flags() { echo "--name node$1 --http $((HTTP_BASE + $1 - 1)) --peer-listen $((PEER_BASE + $1 - 1))"; }
+node_flags() { echo "--name node$1 --http $((HTTP_BASE + $1 - 1)) --peer-listen $((PEER_BASE + $1 - 1))"; }
 
 start() {
-    # shellcheck disable=SC2046 # the words of own_flags
-    "${server[@]}" $(own_flags "$1") "${join[@]}" "${@:2}" > >(prefix "node$1") 2>&1 &
+    # shellcheck disable=SC2046 # splits the output of node_flags into arguments
+    "${server[@]}" $(node_flags "$1") "${join[@]}" "${@:2}" > >(prefix "node$1") 2>&1 &
     pids+=($!)
 }
 
-# Whether a node answers /healthz, by its own name: something else may have its port; and sees so many members.
-# With --tokens the answer has neither, and with --http-cert it needs TLS.
 scheme=http
+
+# Succeeds if /healthz reports that node $1 is ready and has $2 members. Checks the node's name too, because another
+# process may be using the port. With --tokens the response has only the status. With --http-cert the port needs TLS.
 is_ready() {
-    local answer= port=$((HTTP_BASE + $1 - 1))
+    local response= port=$((HTTP_BASE + $1 - 1))
     { exec 3<>"/dev/tcp/127.0.0.1/$port"; } 2>/dev/null || return 1
     printf 'GET /healthz HTTP/1.0\r\n\r\n' >&3
-    IFS= read -r -d '' -t 1 answer <&3 || true
+    IFS= read -r -d '' -t 1 response <&3 || true
     exec 3>&-
-    if [[ -z $answer ]] && answer=$(curl -sk --max-time 1 "https://127.0.0.1:$port/healthz"); then scheme=https; fi
+    if [[ -z $response ]] && response=$(curl -sk --max-time 1 "https://127.0.0.1:$port/healthz"); then scheme=https; fi
     # shellcheck disable=SC2053 # $2 may be *
-    [[ $answer == *'"status":"ready"}'* || $answer == *'"status":"ready","name":"node'$1'","members":'$2,* ]]
+    [[ $response == *'"status":"ready"}'* || $response == *'"status":"ready","name":"node'$1'","members":'$2,* ]]
 }
 
-await() {
+wait_until_ready() {
     until is_ready "$1" "$2"; do
-        kill -0 "${pids[$1 - 1]}" 2>/dev/null || { sleep 0.2; fail "node$1 did not start; its log above says why"; }
+        kill -0 "${pids[$1 - 1]}" 2>/dev/null || { sleep 0.2; fail "node$1 did not start; see the error above"; }
         ((SECONDS < deadline)) || fail "node$1 was not ready within $READY_SECONDS s"
         sleep 0.05
     done
 }
 
-# The first one alone: what is wrong with the flags is said once.
-started=$EPOCHREALTIME deadline=$((SECONDS + READY_SECONDS))
+# Start the first node alone, so that an invalid flag is reported only once.
+deadline=$((SECONDS + READY_SECONDS))
 start 1 "$@"
-await 1 "$seen"
+wait_until_ready 1 "$initial_members"
 for ((i = 2; i <= count; i++)); do start "$i" "$@"; done
-for ((i = 1; i <= count; i++)); do await "$i" "$count"; done
+for ((i = 1; i <= count; i++)); do wait_until_ready "$i" "$count"; done
 
-took=$((${EPOCHREALTIME/./} - ${started/./}))
+ready="$count nodes are ready. Any node serves any key."
+((count > 1)) || ready="1 node is ready."
 cat <<EOF
 
-$count nodes are ready after $((took / 1000)) ms. Any of them answers any key; try
+$ready In another terminal, try:
 
   curl -X POST $scheme://127.0.0.1:$HTTP_BASE/ -d '{"pine": "nut", "jays": [1, 2, 3]}'
   curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/pine
   curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/jays
 
-Ctrl-C stops them all.
+Dashboard: $scheme://127.0.0.1:$HTTP_BASE/ui/
+Press Ctrl-C to stop the cluster.
 
 EOF
 
-# 5. Until Ctrl-C, or until all have ended. The others go on without one that was killed or has left.
+# 5. Wait for Ctrl-C, or until all nodes have exited. When one node exits, the others keep running.
 while ((${#pids[@]} > 0)); do
     wait -n "${pids[@]}" || true
     for i in "${!pids[@]}"; do
@@ -152,11 +161,11 @@ while ((${#pids[@]} > 0)); do
         ((${#others[@]} == 0)) || [[ -z ${join[*]} ]] || join[1]=127.0.0.1:$((PEER_BASE + others[0]))
         cat <<EOF
 
-node$((i + 1)) has ended. To start it again, in another terminal:
+node$((i + 1)) has exited. To restart it, run this command in another terminal:
 
   PINYON__MEMORY=$PINYON__MEMORY ${program%.dll} \\
-    $(own_flags $((i + 1))) ${join[*]}$( (($# == 0)) || printf ' %q' "$@")
+    $(node_flags $((i + 1))) ${join[*]}$( (($# == 0)) || printf ' %q' "$@")
 
 EOF
     done
-done 2>/dev/null # where bash would say "Killed"
+done 2>/dev/null # hides the "Killed" message of bash

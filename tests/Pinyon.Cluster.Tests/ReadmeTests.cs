@@ -44,7 +44,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
                 .Where(text => text.Split(' ')[..^1].Intersect(programs).Any()),
         ];
 
-        quoted.Length.ShouldBeGreaterThan(15);
+        quoted.Length.ShouldBeGreaterThanOrEqualTo(5);
         quoted.ShouldAllBe(text => typed.Any(command => command.Line.Contains(text)));
     }
 

@@ -43,7 +43,7 @@ internal sealed class RunScript : IAsyncDisposable
     /// <summary>Waits until all nodes are ready.</summary>
     public async Task ReadyAsync()
     {
-        await Process.LineAsync("Ctrl-C stops them all", TestContext.Current.CancellationToken);
+        await Process.LineAsync("Press Ctrl-C to stop the cluster", TestContext.Current.CancellationToken);
         _isBuilt = true;
     }
 

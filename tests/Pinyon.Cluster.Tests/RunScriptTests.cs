@@ -9,9 +9,9 @@ public sealed class RunScriptTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Run_WithFlagsThatSilenceTheLog_KnowsThatTheNodesAreReady()
+    public async Task Run_ByDefault_DetectsReadinessWithoutInformationLogs()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo --log-level warning");
+        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo");
 
         await script.ReadyAsync();
 
@@ -19,6 +19,16 @@ public sealed class RunScriptTests
         string score = await client.GetStringAsync(new Uri("http://127.0.0.1:9528/_geecache/scores/Tom"), Cancellation);
         score.ShouldBe("630");
         script.Process.Output.ShouldNotContain("is ready:");
+    }
+
+    [Fact]
+    public async Task Run_ByDefault_ShowsWarnings()
+    {
+        await using RunScript script = await RunScript.StartAsync("./run.sh 1 --replicas 10");
+
+        await script.ReadyAsync();
+
+        await script.Process.LineAsync(" warn: --replicas", Cancellation);
     }
 
     [Fact]
@@ -50,7 +60,7 @@ public sealed class RunScriptTests
     [Fact]
     public async Task Run_ItsLines_FitATerminal()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh");
+        await using RunScript script = await RunScript.StartAsync("./run.sh --log-level information");
 
         await script.ReadyAsync();
         Signals.SendTerminate(script.Process.Id);
