@@ -111,7 +111,7 @@ scheme=http
 # Succeeds if /healthz reports that node $1 is ready and has $2 members. Checks the node's name too, because another
 # process may be using the port. With --tokens the response has only the status. With --http-cert the port needs TLS.
 is_ready() {
-    local response= port=$((HTTP_BASE + $1 - 1))
+    local response='' port=$((HTTP_BASE + $1 - 1))
     { exec 3<>"/dev/tcp/127.0.0.1/$port"; } 2>/dev/null || return 1
     printf 'GET /healthz HTTP/1.0\r\n\r\n' >&3
     IFS= read -r -d '' -t 1 response <&3 || true
