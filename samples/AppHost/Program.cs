@@ -3,13 +3,13 @@ using Pinyon.Aspire;
 
 var builder = DistributedApplication.CreateBuilder(args);
 
-// The replicas of the shop are a cluster.
+// The two replicas of the shop form a cache cluster with each other.
 builder.AddProject<Projects.ProductPage>("shop", launchProfileName: null)
     .WithHttpEndpoint(builder.Configuration.GetValue("ShopPort", 5180))
     .WithReplicas(2)
     .WithPinyon();
 
-// The API owns nothing: its counters are in two servers, and outlive its restarts.
+// The API joins two cache servers as a lite member. The servers store its counters, which survive API restarts.
 var cache = builder.AddPinyon("cache", groups: "limits", servers: 2, program: builder.Configuration["Server"]);
 builder.AddProject<Projects.RateLimiter>("api", launchProfileName: null)
     .WithHttpEndpoint(builder.Configuration.GetValue("ApiPort", 5181))

@@ -2,7 +2,7 @@ using Pinyon;
 
 namespace BatchWorker;
 
-/// <summary>Adds up three orders of twenty articles each, which overlap, and ends the application.</summary>
+/// <summary>Prints the total prices of three overlapping orders, and then stops the application.</summary>
 internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, IHostApplicationLifetime application)
     : BackgroundService
 {
@@ -18,7 +18,7 @@ internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, 
         application.StopApplication();
     }
 
-    // Each key has its own outcome: one that fails does not fail the batch.
+    // GetManyAsync does not throw when a single key fails, so each result must be checked for an error.
     private static int PriceOf(BatchGetResult result) => result switch
     {
         { Entry: { } entry } => BitConverter.ToInt32(entry.Value.Span),

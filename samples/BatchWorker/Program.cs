@@ -1,4 +1,4 @@
-// A worker without a web server. The missing keys of a batch are loaded in one call, not in one call each.
+// A worker service that reads prices in batches. A batch loader fetches all missing keys of a batch with one call.
 using BatchWorker;
 using Pinyon;
 

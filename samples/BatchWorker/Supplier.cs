@@ -2,10 +2,10 @@ using Pinyon;
 
 namespace BatchWorker;
 
-/// <summary>Stands for a remote service at which each call is slow, however many prices it asks for.</summary>
+/// <summary>Simulates a remote price service whose calls are slow regardless of the number of articles.</summary>
 internal static class Supplier
 {
-    /// <summary>Returns one result for each key, in their order.</summary>
+    /// <summary>Returns the price of each article, in the same order as <paramref name="articles"/>.</summary>
     public static async ValueTask<IReadOnlyList<LoadResult>> QuoteAsync(
         IReadOnlyList<CacheKey> articles, LoadContext context, CancellationToken cancellationToken)
     {

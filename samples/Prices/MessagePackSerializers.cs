@@ -5,7 +5,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Prices;
 
-/// <summary>MessagePack for all types that are marked for it.</summary>
+/// <summary>Creates a MessagePack serializer for each type that has <see cref="MessagePackObjectAttribute"/>.</summary>
 internal sealed class MessagePackSerializers : IHybridCacheSerializerFactory
 {
     public bool TryCreateSerializer<T>([NotNullWhen(true)] out IHybridCacheSerializer<T>? serializer)

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon;
 using Prices;
 
-// A minimal API with HybridCache. What one instance changes or removes, no other one returns any more.
+// A minimal API that uses HybridCache. After one instance changes or removes a price, no instance returns the old one.
 var builder = WebApplication.CreateBuilder(args);
 builder.AddPinyon()
     .AddHybridCache()
@@ -11,7 +11,7 @@ builder.AddPinyon()
     .AddSerializer(new ProtobufSerializer<Timestamp>());
 var app = builder.Build();
 
-// Files stand for the database that all instances share.
+// A folder with one file per price simulates a database that all instances share.
 string folder = Directory.CreateDirectory(app.Configuration["Data"] ?? "data").FullName;
 string FileOf(int id) => Path.Combine(folder, $"{id}.txt");
 
@@ -20,7 +20,8 @@ app.MapGet("/prices/{id:int}", (int id, HybridCache cache, CancellationToken tok
 
 app.MapPut("/prices/{id:int}/{amount}", async (int id, string amount, HybridCache cache) =>
 {
-    // The database first, then the cache; and a client that goes away must not leave the old price there.
+    // Update the database before invalidating the cache. Ignore cancellation, so that a client that disconnects between
+    // the two steps cannot leave the old price in the cache.
     await File.WriteAllTextAsync(FileOf(id), amount, CancellationToken.None);
     await cache.RemoveAsync($"price:{id}", CancellationToken.None);
     await cache.SetAsync("changed", TimeProvider.System.GetUtcNow().ToTimestamp(), cancellationToken: default);

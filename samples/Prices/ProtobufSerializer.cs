@@ -4,7 +4,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Prices;
 
-/// <summary>Protocol Buffers for one generated message type.</summary>
+/// <summary>Serializes cached values of a generated Protocol Buffers message type.</summary>
 internal sealed class ProtobufSerializer<T> : IHybridCacheSerializer<T>
     where T : IMessage<T>, new()
 {

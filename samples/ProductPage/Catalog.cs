@@ -2,7 +2,7 @@ using Microsoft.Data.Sqlite;
 
 namespace ProductPage;
 
-/// <summary>The products, in a SQLite file that all instances share.</summary>
+/// <summary>Stores the products in an SQLite database that all application instances share.</summary>
 internal sealed class Catalog(IConfiguration configuration)
 {
     public void Create()

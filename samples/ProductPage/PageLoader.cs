@@ -4,7 +4,8 @@ using Pinyon;
 
 namespace ProductPage;
 
-/// <summary>Renders the page of a product. It may block: loaders have threads of their own.</summary>
+/// <summary>Renders a product's page from the database when the page is not cached.</summary>
+/// <remarks>The synchronous database call is safe here, because loaders run on dedicated threads.</remarks>
 internal sealed class PageLoader(Catalog shop) : IGroupLoader
 {
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)

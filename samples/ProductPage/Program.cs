@@ -1,4 +1,5 @@
-// A product page that is read through the cache. Any instance answers, and only the key's owner asks the database.
+// Serves product pages from a read-through cache. Any instance can serve a page, but only the instance that owns the
+// page's key queries the database.
 using Pinyon;
 using ProductPage;
 
@@ -12,9 +13,11 @@ app.Services.GetRequiredService<Catalog>().Create();
 app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] CacheGroup pages) =>
     await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Value, "text/html") : Results.NotFound());
 
-app.MapPut("/products/{id:int}", async (int id, int cents, Catalog shop, [FromKeyedServices("pages")] CacheGroup pages) =>
+app.MapPut("/products/{id:int}", async (
+    int id, int cents, Catalog shop, [FromKeyedServices("pages")] CacheGroup pages) =>
 {
-    // The database first: a load that has read the old price is not kept after the removal.
+    // Update the database before removing the cached page. If a concurrent load has already read the old price, the
+    // removal prevents that load's result from being cached.
     if (!shop.SetPrice(id, cents)) return Results.NotFound();
     await pages.RemoveAsync($"{id}");
     return Results.NoContent();

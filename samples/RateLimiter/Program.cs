@@ -1,3 +1,4 @@
+// A fixed-window rate limit per client address. All instances of the application share the same counters.
 using Pinyon;
 
 var builder = WebApplication.CreateBuilder(args);
@@ -22,7 +23,8 @@ async Task<bool> IsAllowedAsync(HttpContext context)
     long count = 0;
     try
     {
-        // One step at the key's owner. A client's first request makes the counter, which expires with its window.
+        // The increment is atomic across the cluster. A client's first request creates the counter, which expires at
+        // the end of the window.
         count = await counts.IncrementAsync(client, 1, window, context.RequestAborted);
         context.Response.Headers["RateLimit-Remaining"] = $"{Math.Max(0, limit - count)}";
         if (count > limit && await counts.TouchAsync(client, context.RequestAborted) is { TimeToLive: { } left })
@@ -32,7 +34,7 @@ async Task<bool> IsAllowedAsync(HttpContext context)
     }
     catch (CacheException fault)
     {
-        // While the owner is lost, requests pass without being counted.
+        // Fail open: while the counter's owner is unreachable, allow requests without counting them.
         app.Logger.LogWarning("The counter of {Client} is not available: {Reason}", client, fault.Message);
     }
 

@@ -43,7 +43,7 @@ public sealed class HybridPageTests
         (bool found, string? value) = await hybrid.TryGetAsync<string>("page");
 
         static Task<(string?, string)> DownloadAsync(string? ifNoneMatch, CancellationToken token) =>
-            Task.Run(() => (ifNoneMatch is "v1" ? null : "body", "v1"), token);   // ask the origin
+            Task.Run(() => (ifNoneMatch is "v1" ? null : "body", "v1"), token);   // Call the origin here.
 
         (page, found, value).ShouldBe(("body", false, null));
         (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));

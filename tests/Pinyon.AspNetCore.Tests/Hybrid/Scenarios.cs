@@ -18,23 +18,23 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         ["Two gets of null"] = it => it.TwiceAsync<string?>(Key, null),
         ["Two gets with a key of 1,025 characters"] = it => it.TwiceAsync(new string('k', 1025), "value"),
         ["Two gets with a line break in the key"] = it => it.TwiceAsync("a\nb", "value"),
-        ["Two gets of a text of 2 MB"] = it => it.TwiceAsync(Key, new string('v', 2 << 20)),
-        ["Two gets of what JSON cannot write"] = it => it.TwiceAsync(Key, new Action(() => { })),
-        ["Two gets without the second level"] = it =>
+        ["Two gets of a 2 MB string"] = it => it.TwiceAsync(Key, new string('v', 2 << 20)),
+        ["Two gets of a value that cannot be serialized"] = it => it.TwiceAsync(Key, new Action(() => { })),
+        ["Two gets with L2 disabled"] = it =>
             it.TwiceAsync(Key, "value", HybridCacheEntryFlags.DisableDistributedCache),
-        ["Two gets that write no level"] = it => it.TwiceAsync(
+        ["Two gets with L1 and L2 writes disabled"] = it => it.TwiceAsync(
             Key,
             "value",
             HybridCacheEntryFlags.DisableLocalCacheWrite | HybridCacheEntryFlags.DisableDistributedCacheWrite),
-        ["Two gets without underlying data"] = it =>
+        ["Two gets with the factory disabled"] = it =>
             it.TwiceAsync(Key, "value", HybridCacheEntryFlags.DisableUnderlyingData),
-        ["A set, and a get that skips the first level"] = it =>
+        ["A set, then a get that skips L1"] = it =>
             it.SetAndGetAsync(default, HybridCacheEntryFlags.DisableLocalCacheRead),
-        ["A set, and a get that skips the second level"] = it =>
+        ["A set, then a get that skips L2"] = it =>
             it.SetAndGetAsync(default, HybridCacheEntryFlags.DisableDistributedCacheRead),
-        ["A set of the first level, and a get of the second"] = it => it.SetAndGetAsync(
+        ["A set in L1 only, then a get from L2 only"] = it => it.SetAndGetAsync(
             HybridCacheEntryFlags.DisableDistributedCacheWrite, HybridCacheEntryFlags.DisableLocalCacheRead),
-        ["A set of the second level, and a get of the first"] = it => it.SetAndGetAsync(
+        ["A set in L2 only, then a get from L1 only"] = it => it.SetAndGetAsync(
             HybridCacheEntryFlags.DisableLocalCacheWrite, HybridCacheEntryFlags.DisableDistributedCacheRead),
         ["Two hits of an immutable type"] = it => it.InstancesAsync(new Fixed(1)),
         ["Two hits of a list"] = it => it.InstancesAsync(new List<int> { 1 }),
@@ -44,8 +44,10 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         ["A get after a removal during the load"] = it => it.OvertakenAsync(),
         ["A get after another instance's set"] = it => it.AfterAsync(true, cache => cache.SetAsync(Key, "fresh")),
         ["A get after another instance's removal"] = it => it.AfterAsync(true, cache => cache.RemoveAsync(Key)),
-        ["The same by tag"] = it => it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("tree")),
-        ["The same by the tag *"] = it => it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("*")),
+        ["A get after another instance's removal by tag"] = it =>
+            it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("tree")),
+        ["A get after another instance's removal by the tag *"] = it =>
+            it.AfterAsync(isRemote: true, cache => cache.RemoveByTagAsync("*")),
         ["100 misses at once on two instances"] = it => it.StampedeAsync(),
     };
 
