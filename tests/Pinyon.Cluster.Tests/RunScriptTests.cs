@@ -24,7 +24,7 @@ public sealed class RunScriptTests
     [Fact]
     public async Task Run_ByDefault_ShowsWarnings()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh 1 --basepath /cache --replicas 10");
+        await using RunScript script = await RunScript.StartAsync("./run.sh 1 --address 127.0.0.1 --replicas 10");
 
         await script.ReadyAsync();
 
