@@ -3,15 +3,14 @@ using Pinyon.TestKit.Histories;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// Members leave, return and start anew while clients read and write: an entry may be lost when its owner changes and
-/// at no other time, and nothing is stale, hangs or is answered twice (<see cref="Disputes"/> says what is held to
-/// what).
+/// Members leave, return and restart while clients read and write. An entry may be lost only when its owner changes, no
+/// read is stale, no request hangs, and no request gets two responses. <see cref="Disputes"/> defines the exact rules.
 /// </summary>
 public sealed class ChangingMembersTests(ITestOutputHelper output)
 {
     private const int Changes = 3;
 
-    /// <summary>A member that needs longer than a second for an answer counts as lost, and gets no slots.</summary>
+    /// <summary>A member that takes longer than a second to reply counts as lost, and receives no slots.</summary>
     private static readonly TimeSpan SlowestMessage = TimeSpan.FromMilliseconds(500);
 
     public static TheoryData<string, int> Worlds =>

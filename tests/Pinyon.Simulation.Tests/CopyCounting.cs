@@ -1,6 +1,8 @@
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Copy statistics of all runs together: a test without any copies would prove nothing.</summary>
+/// <summary>
+/// Sums the near-cache statistics of all runs. A run that never uses the near cache would prove nothing.
+/// </summary>
 internal sealed class CopyCounting
 {
     public long Hits { get; private set; }
@@ -21,5 +23,5 @@ internal sealed class CopyCounting
     }
 
     public override string ToString() =>
-        $"{Hits} read from copies, {Revoked} copies revoked, {LeaseWaits} leases waited for, {LeasesLost} lost";
+        $"{Hits} near-cache hits, {Revoked} invalidations, {LeaseWaits} leases waited for, {LeasesLost} lost";
 }

@@ -13,7 +13,7 @@ internal static class Faults
 
     private static readonly TimeSpan LongestJump = TimeSpan.FromMinutes(5);
 
-    /// <summary>One of the others, but for changes of members.</summary>
+    /// <summary>Injects a random fault other than a membership change.</summary>
     public static Task AnyAsync(World world) => world.Random.Next(world.HasLanes ? 8 : 6) switch
     {
         0 or 1 => FreezeANodeAsync(world),
@@ -23,7 +23,7 @@ internal static class Faults
         _ => BreakConnectionsAsync(world),
     };
 
-    /// <summary>One of those after which a member may be taken for lost.</summary>
+    /// <summary>Injects a random fault that may cause a member to be considered lost.</summary>
     public static Task LoseAMemberAsync(World world) => world.Random.Next(4) switch
     {
         0 or 1 => FreezeANodeAsync(world),
@@ -31,7 +31,7 @@ internal static class Faults
         _ => SplitAsync(world, world.LongestFault),
     };
 
-    /// <summary>Sets a node's wall clock forward or back, which changes nothing.</summary>
+    /// <summary>Moves a node's wall clock forward or back. This must not affect any result.</summary>
     public static async Task SetAClockAsync(World world)
     {
         await world.PauseAsync(LastBegin);
@@ -41,7 +41,7 @@ internal static class Faults
         node.Time.ShiftWallClock(jump);
     }
 
-    /// <summary>Stops a process and resumes it: nothing is lost, but everything is late.</summary>
+    /// <summary>Freezes a process and resumes it. Messages are delayed but not lost.</summary>
     public static async Task FreezeANodeAsync(World world)
     {
         await world.PauseAsync(LastBegin);
@@ -90,7 +90,7 @@ internal static class Faults
         });
     }
 
-    /// <summary>Breaks the connections between two nodes several times, and loses what is under way.</summary>
+    /// <summary>Breaks the connections between two nodes several times, and drops the messages in flight.</summary>
     public static async Task BreakConnectionsAsync(World world)
     {
         SimulatedNode one = world.AnyNode(), other = world.AnyNode(except: one);
@@ -105,28 +105,31 @@ internal static class Faults
         });
     }
 
-    /// <summary>A process leaves or is killed, and another one starts in its place.</summary>
+    /// <summary>Lets a process leave or kills it, and starts a replacement.</summary>
     public static async Task ReplaceANodeAsync(World world)
     {
         await world.PauseAsync(LastBegin);
         await world.Changes.ReplaceAsync();
     }
 
-    /// <summary>A process is killed, and another one starts in its place.</summary>
+    /// <summary>Kills a process and starts a replacement.</summary>
     public static async Task KillOneAsync(World world)
     {
         await world.PauseAsync(LastBegin);
         await world.Changes.KillAsync(world.AnyNode());
     }
 
-    /// <summary>One loss alone: slots that have moved before are forgotten by their last holders.</summary>
+    /// <summary>
+    /// Freezes or kills one process, as an isolated loss: earlier migrations have completed, and their sources have
+    /// forgotten the slots.
+    /// </summary>
     public static async Task FreezeOrKillAsync(World world)
     {
         await world.PassAsync(world.AnyNode().Node.Views.OldViewTimeout + LastBegin);
         await (world.Random.Next(2) == 0 ? FreezeANodeAsync(world) : KillOneAsync(world));
     }
 
-    /// <summary>Two processes are killed at once, and others start in their places.</summary>
+    /// <summary>Kills two processes at once and starts replacements.</summary>
     public static async Task KillTwoAsync(World world)
     {
         await world.PauseAsync(LastBegin);

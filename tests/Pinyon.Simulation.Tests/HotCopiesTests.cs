@@ -1,7 +1,8 @@
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// P3 with hot copies (R4): every key is hot, so nodes answer each other's keys from copies.
+/// Checks the read-your-writes guarantee with the near cache. Every key is hot, so nodes serve each other's keys from
+/// their near caches.
 /// </summary>
 public sealed class HotCopiesTests(ITestOutputHelper output)
 {

@@ -3,7 +3,8 @@ using Pinyon.TestKit.Histories;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// P3: a key that is read and written through any node behaves like a single copy, in any order of messages.
+/// Checks the read-your-writes guarantee: a key that is read and written through any node behaves like a single
+/// register, in any order of messages.
 /// </summary>
 public sealed class HotKeysTests(ITestOutputHelper output)
 {

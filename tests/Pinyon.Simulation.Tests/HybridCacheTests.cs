@@ -3,7 +3,10 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>P2 and P3 for HybridCache: objects in first levels, and factories that run at their callers.</summary>
+/// <summary>
+/// Checks the single-load and read-your-writes guarantees for HybridCache, with objects in L1 and factories that run on
+/// the calling node.
+/// </summary>
 public sealed class HybridCacheTests(ITestOutputHelper output)
 {
     private static readonly Scenario Calm = Kinds.Hybrid(Scenarios.Named("calm"), new Origin());
@@ -20,7 +23,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
 
         int operations = Seeds.Fewer.Sum(seed => Simulation.Run(scenario, seed).Count);
 
-        output.WriteLine($"{operations} operations, {hits} hits in first levels");
+        output.WriteLine($"{operations} operations, {hits} L1 hits");
         hits.ShouldBeGreaterThan(operations / 10);
     }
 

@@ -26,9 +26,10 @@ internal sealed class HybridRequest(
 
     private static ClusterHybridCache NewCache(SimulatedNode node, World world)
     {
-        // The meter ends with the services, so it keeps no world alive.
+        // The meter is disposed with the services, so it does not keep the simulation alive.
         using ServiceProvider services = new ServiceCollection()
-            .AddLogging().AddMetrics().AddSingleton(new ValueCodecProvider(new ServiceCollection().BuildServiceProvider()))
+            .AddLogging().AddMetrics()
+            .AddSingleton(new ValueCodecProvider(new ServiceCollection().BuildServiceProvider()))
             .BuildServiceProvider();
         return new(node.Group, new PinyonHybridCacheOptions { OnEvent = world.Scenario.OnEvent }, services);
     }
@@ -57,7 +58,7 @@ internal sealed class HybridRequest(
         }
     }
 
-    // A load takes its version between the call and the start of its factory, and is as old as that.
+    // A load takes its version between the call and the start of its factory, and is ordered at that moment.
     private async ValueTask<string> LoadAsync(Operation get, PinyonEntryContext context, CancellationToken ignored)
     {
         (long value, long began, double mood) = (world.NextValue(), history.Now().Order, world.Random.NextDouble());

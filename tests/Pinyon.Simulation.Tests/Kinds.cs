@@ -2,29 +2,32 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>What a world has besides plain reads and writes, whatever goes wrong in it.</summary>
+/// <summary>Adds features to a scenario, beyond plain reads and writes and independent of its faults.</summary>
 internal static class Kinds
 {
-    /// <summary>A request has three seconds; a write may wait for a lease and replicas, or be frozen.</summary>
+    /// <summary>
+    /// The max duration of a request. The timeout is three seconds, but a write may also wait for a read lease and for
+    /// replicas, or be frozen.
+    /// </summary>
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan LongestSplit = TimeSpan.FromSeconds(20);
 
-    /// <summary>Every key is hot, so nodes answer each other's keys from copies (R4).</summary>
+    /// <summary>Makes every key hot, so that nodes serve each other's keys from their near caches.</summary>
     public static Scenario Copies(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
     {
         Operations = 2 * scenario.Operations,
         MoreGets = 0.75,
     };
 
-    /// <summary>A replica of every entry (R9), and copies.</summary>
+    /// <summary>Adds one replica of every entry, and the near cache.</summary>
     public static Scenario Replicas(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 1);
 
-    /// <summary>Updates, with replicas and copies.</summary>
+    /// <summary>Adds atomic updates, replicas and the near cache.</summary>
     public static Scenario Updating(Scenario scenario, Updates updates)
     {
-        // A long value has spaces in front, which no update reads.
-        // Nor is a member lost: one that wakes would update what it has, without what its stand-in has accepted (R6).
+        // Use no large values: they are padded with spaces, which updates cannot parse. Lose no members either: a
+        // member that resumes would update its own entry, without the writes that its fallback accepted.
         Scenario updating = Replicas(scenario) with
         {
             Updates = updates,
@@ -41,7 +44,7 @@ internal static class Kinds
         };
     }
 
-    /// <summary>Loaders (R3) and copies.</summary>
+    /// <summary>Adds loaders and the near cache.</summary>
     public static Scenario Loading(Scenario scenario, Origin origin) =>
         Group(scenario, hotReads: 0, replicas: 0) with
         {
@@ -50,10 +53,10 @@ internal static class Kinds
             Consistency = Consistency.LossyRegister,
         };
 
-    /// <summary>Clients use HybridCache: first levels (R4), and the right to load.</summary>
+    /// <summary>Makes clients use HybridCache, with L1 and load leases.</summary>
     /// <remarks>
-    /// A load that is not kept, because another one was or the owner was lost, still answers its own callers. That is
-    /// no register, but it must never be stale.
+    /// A loaded value may not be stored, because another load won or the owner was lost, but it is still returned to
+    /// its own callers. The history is then not linearizable, but must never be stale.
     /// </remarks>
     public static Scenario Hybrid(Scenario scenario, Origin origin) => scenario with
     {
@@ -63,7 +66,7 @@ internal static class Kinds
         Rule = (_, _) => { },   // callers wait as long as factories take
     };
 
-    /// <summary>Members leave, return and start anew.</summary>
+    /// <summary>Makes members leave, return and restart.</summary>
     public static Scenario Changing(Scenario scenario, int changes, int replicas, double hotReads = 100) =>
         Group(scenario, hotReads, replicas) with
         {
@@ -85,31 +88,36 @@ internal static class Kinds
         HasOneVersion = false,
     };
 
-    /// <summary>All members restart in turn, each with a newer protocol. No entry is kept twice, none is lost, and no
-    /// request fails (P5).</summary>
+    /// <summary>
+    /// Restarts all members in turn, each with a newer protocol version. Although there are no replicas, no entry is
+    /// lost and no request fails.
+    /// </summary>
     public static Scenario Upgrading(Scenario scenario) =>
         GossipingWith(scenario, replicas: 0, Faults.UpgradeANodeAsync) with { Nodes = 3, MayFail = false };
 
-    /// <summary>Two of the three members that keep an entry are killed at once, and no request fails (P5).</summary>
+    /// <summary>Kills two of the three members that store an entry at once. No request may fail.</summary>
     public static Scenario Killing(Scenario scenario) =>
         GossipingWith(scenario, replicas: 2, Faults.KillTwoAsync) with { MayFail = false };
 
-    /// <summary>With one replica, any member is killed while one joins: nothing is lost, no request fails (P5).
+    /// <summary>
+    /// Kills any member while another joins, with one replica. No entry may be lost and no request may fail.
     /// </summary>
     public static Scenario KillingDuringJoins(Scenario scenario) =>
         GossipingWith(scenario, replicas: 1, world => world.Changes.KillDuringJoinAsync()) with
         {
             MayFail = false,
-            Keys = 8,   // many keys and few writes: what was lost is read before it is written again
+            Keys = 8, // many keys and few writes, so that a lost entry is read before it is overwritten
             MoreGets = 0.5,
             LongestPause = 5 * scenario.LongestPause,
         };
 
-    /// <summary>A member freezes, and no request to another one fails (P5).</summary>
+    /// <summary>Freezes a member. No request to another member may fail.</summary>
     public static Scenario Freezing(Scenario scenario, int replicas) =>
         GossipingWith(scenario, replicas, Faults.FreezeANodeAsync) with { MayFail = false };
 
-    /// <summary>Clients only read, one member at a time is frozen or killed, and the loads are counted (P2, I8).
+    /// <summary>
+    /// Freezes or kills one member at a time while clients only read, and checks the number of loads against the
+    /// single-load guarantee.
     /// </summary>
     public static Scenario LoadingDuringLosses(Scenario scenario) =>
         GossipingWith(scenario, replicas: 0, Faults.FreezeOrKillAsync) with
@@ -122,11 +130,11 @@ internal static class Kinds
             Rule = LoadsOnceRule.CheckDuringLosses,
         };
 
-    /// <summary>Counters whose owner is killed: an increment counts once, or is refused (R6).</summary>
+    /// <summary>Kills the owner of counters. An increment must be applied once or be rejected.</summary>
     public static Scenario CountingDuringKills(Scenario scenario) =>
         GossipingWith(Updating(scenario, Updates.Counting), replicas: 1, Faults.KillOneAsync);
 
-    /// <summary>Splits that may last until each side takes the other one for dead.</summary>
+    /// <summary>Adds network partitions that may last until each side declares the other dead.</summary>
     public static Scenario Splitting(Scenario scenario) =>
         GossipingWith(scenario, replicas: 1, world => Faults.SplitAsync(world, LongestSplit)) with
         {
@@ -151,11 +159,13 @@ internal static class Kinds
             Consistency = Consistency.LossyRegister,
         };
 
-    /// <summary>Each change of members meets a fault that loses one. With many keys and few writes, a write that was
-    /// lost is read before the next one replaces it.</summary>
+    /// <summary>
+    /// Combines each membership change with a fault that loses a member. With many keys and few writes, a lost write is
+    /// detected before the next write replaces it.
+    /// </summary>
     public static Scenario Storm(Scenario scenario) => scenario with
     {
-        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]],   // the last one is the change of members
+        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]], // the last fault is the membership change
         RestartShare = 0.5,
         Keys = 12,
         Clients = 4,
@@ -163,20 +173,21 @@ internal static class Kinds
         LongestPause = TimeSpan.FromMilliseconds(700),
         LongShare = 0,
 
-        // A node that starts, and reaches no member, has only its wall clock for versions (migration.md).
+        // A node that starts and reaches no member has only its wall clock for versions (see migration.md).
         ClockError = scenario.ClockError / 100,
 
-        // A load that is not kept, because its slot has moved, still answers its callers. A stand-in's earlier load may
-        // be found after it. That is no register, but it must never be stale.
+        // A loaded value that is not stored because its slot migrated is still returned to its callers, and a
+        // fallback's earlier load may be read afterwards. The history is then not linearizable, but must never be
+        // stale.
         Consistency = scenario.Origin is null ? scenario.Consistency : Consistency.LossyNeverStale,
     };
 
-    /// <summary>One fault alone, in a fast network.</summary>
+    /// <summary>Uses gossip with a single fault, in a fast network.</summary>
     private static Scenario GossipingWith(Scenario scenario, int replicas, Fault fault) =>
         Group(Gossiping(scenario), hotReads: 100, replicas) with
         {
             SlowestMessage = TimeSpan.FromMilliseconds(20),
-            LongShare = 0,   // a node of 1 MB lends only one at a time, and other readers may lose theirs
+            LongShare = 0, // a 1 MB node pins only one large value at a time, so other readers may lose their pin
             Faults = [fault],
         };
 

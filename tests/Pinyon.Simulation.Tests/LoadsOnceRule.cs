@@ -2,11 +2,13 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>P2 without failures and expiry: a key is loaded again only after a write.</summary>
+/// <summary>
+/// Checks the single-load guarantee without failures and expiration: a key is reloaded only after a write.
+/// </summary>
 /// <remarks>
-/// A load begins where there is neither entry nor flight. After a successful load there is one of the two, until a
-/// write removes the entry, or detaches the flight so that its result is not stored. So between the beginnings of two
-/// loads of a key there is a write of it.
+/// A load starts only if the key has neither an entry nor a flight. After a successful load it has one of the two,
+/// until a write removes the entry or detaches the flight. There must therefore be a write between the starts of two
+/// loads of a key.
 /// </remarks>
 internal static class LoadsOnceRule
 {
@@ -27,9 +29,11 @@ internal static class LoadsOnceRule
         }
     }
 
-    /// <summary>The same for keys that are only read: each loss of a member allows one more load (I8), and so does the
-    /// start of one. A load whose process froze beyond its time limit has failed, and does not count.</summary>
-    /// <exception cref="InvalidOperationException">There are more loads.</exception>
+    /// <summary>
+    /// Checks keys that are only read. Each loss or start of a member allows one more load. A load whose process was
+    /// frozen beyond the load timeout has failed and does not count.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">A key was loaded too often.</exception>
     public static void CheckDuringLosses(string key, IReadOnlyList<Operation> operations)
     {
         Operation[] loads = [.. Of(OperationKind.Load, operations)

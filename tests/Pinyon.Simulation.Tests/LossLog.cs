@@ -2,10 +2,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Writes down what a node logs of lost members: one may be lost for a moment only.</summary>
+/// <summary>
+/// Records the member losses that a node logs. Polling could miss them, because a member may be lost for only a moment.
+/// </summary>
 internal sealed class LossLog(string node, SimulatedProcess process, EventLog events) : ILoggerFactory, ILogger
 {
-    /// <summary>The event of a member that cannot be reached.</summary>
+    /// <summary>The ID of the log event for an unreachable member.</summary>
     private const int Lost = 3;
 
     public void AddProvider(ILoggerProvider provider)

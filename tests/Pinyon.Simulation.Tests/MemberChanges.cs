@@ -2,21 +2,23 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Lets the members of a world come and go. Each change ends when every slot is where it belongs.</summary>
+/// <summary>
+/// Changes the members of a simulation. Each change completes when every slot is at its assigned owner.
+/// </summary>
 internal sealed class MemberChanges(World world, HistoryRecorder history)
 {
-    /// <summary>Names that members can have; one that was given up comes again later.</summary>
+    /// <summary>The number of member names. Names are reused.</summary>
     private const int Names = 7;
 
-    /// <summary>Of a process that starts again: the others may have agreed that it is dead.</summary>
+    /// <summary>The max downtime of a process that restarts. Long enough for the others to declare it dead.</summary>
     private static readonly TimeSpan LongestAbsence = TimeSpan.FromSeconds(12);
 
-    /// <summary>About what the native executable needs.</summary>
+    /// <summary>Roughly the startup time of the native executable.</summary>
     private static readonly TimeSpan ShortestStart = TimeSpan.FromMilliseconds(75);
 
     private static readonly TimeSpan DrainStep = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>After this, new replicas have everything.</summary>
+    /// <summary>The time after which new replicas have all entries.</summary>
     private static readonly TimeSpan RefillTime = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan JoinTime = TimeSpan.FromMilliseconds(400);
@@ -29,12 +31,12 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private int _upgrades;
 
     /// <summary>
-    /// Takes a member off the list, puts one back, or lets one leave and start anew; each node learns of it at another
-    /// time.
+    /// Removes a member from the list, adds one back, or restarts one. Each node sees the change at a different time.
     /// </summary>
     /// <remarks>
-    /// Entries go with their slots, so nothing is lost or stale. Only copies may be read for a lease longer.
-    /// If a member was lost meanwhile, two others may have answered for a slot: that is written down.
+    /// Entries migrate with their slots, so nothing is lost or stale, except that near-cache entries may be read for
+    /// one more read lease. If a member was lost during the change, two members may have served one slot, and that
+    /// period is recorded in the history.
     /// </remarks>
     public async Task ChangeListAsync()
     {
@@ -56,10 +58,12 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         if (mayBeStale) _watch.WriteDown("members change", start, history.Now());
     }
 
-    /// <summary>Lets a process leave, or kills it, and starts another one in its place: under its name, which others
-    /// may have taken for dead, or as another member.</summary>
+    /// <summary>
+    /// Lets a process leave or kills it, and starts a replacement. The replacement is a new member or reuses the name,
+    /// which others may have declared dead.
+    /// </summary>
     /// <remarks>
-    /// The members learn of it from each other, so that for a while each sees another ring. If the process has left,
+    /// The change spreads by gossip, so members see different rings for a while. If the process left gracefully,
     /// clients must not notice.
     /// </remarks>
     public async Task ReplaceAsync()
@@ -80,11 +84,11 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         if (wasAnyLost || losses != world.Events.Losses) _watch.WriteDown("a node was replaced", start, history.Now());
     }
 
-    /// <summary>Kills processes at the same moment, and starts others in their places, each at its own time.</summary>
+    /// <summary>Kills processes at the same moment, and starts each replacement at a random time.</summary>
     public async Task KillAsync(params SimulatedNode[] nodes)
     {
         Moment start = history.Now();
-        bool isAlone = _watch.IsAnyBehind();   // with a write that its replica has missed
+        bool isAlone = _watch.IsAnyBehind(); // the node may have a write that its replica missed
         foreach (SimulatedNode node in nodes)
         {
             world.Events.AddFault($"{node.Member.Name} is killed");
@@ -96,10 +100,12 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         await _watch.WhenSettledAsync();
         await _watch.WhenNoneIsSpareAsync();
         _watch.WriteDown("a node was killed", start, history.Now(), isAlone);
-        if (world.HasOrigin) _watch.WriteDown("another one started", returned, history.Now());   // rings differ (P2)
+        // a ring mismatch allows another load
+        if (world.HasOrigin) _watch.WriteDown("another one started", returned, history.Now());
     }
 
-    /// <summary>Lets a process leave, starts another one later, and kills any process while slots move to that one.
+    /// <summary>
+    /// Lets a process leave, starts a replacement later, and kills any process while slots migrate to the replacement.
     /// </summary>
     public async Task KillDuringJoinAsync()
     {
@@ -113,8 +119,10 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         await KillAsync(world.AnyNode());
     }
 
-    /// <summary>Restarts the next member in turn, with a newer version of the protocol. Nothing is written down:
-    /// clients must not notice.</summary>
+    /// <summary>
+    /// Restarts the next member in turn, with a newer protocol version. No change is recorded in the history, because
+    /// clients must not notice.
+    /// </summary>
     public async Task UpgradeAsync()
     {
         SimulatedNode old = world.Nodes[_upgrades++ % world.Nodes.Count];
@@ -131,7 +139,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         await node.Node.LeaveAsync();
         if (node.Gossip is { } gossip) await gossip.LeaveAsync();
 
-        // As a host does it: writes that it has applied get their answers. Without, they would be made twice (R5).
+        // Drain like a real host, so that applied writes get their replies. Otherwise they would be retried and applied
+        // twice.
         var open = world.Running.SelectMany(each => each.Process.Writes).Where(write => write.To == node.Member.Name);
         for (var before = open.ToArray(); open.Any(before.Contains);) await world.PassAsync(DrainStep);
         _watch.Restarting = node.Member.Name;
@@ -154,14 +163,14 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private Member Anew(string name) =>
         new(name, $"{name}:7946") { RunId = (ulong)_random.NextInt64(1, long.MaxValue) };
 
-    /// <summary>All members, or a seed that is down and only one that is not.</summary>
+    /// <summary>Returns either all members, or one dead seed and one live seed.</summary>
     private Member[] Seeds() =>
         _random.Next(2) == 0 ? [.. world.Nodes.Select(node => node.Member)] : [DeadSeed, world.AnyNode().Member];
 
     private Member[] WithOneLessOrMore()
     {
         Member[] gone = [.. world.Nodes.Select(node => node.Member).Except(_listed)];
-        bool isLeast = _listed.Count(member => member.Weight > 0) == 2;   // one alone could not hand over
+        bool isLeast = _listed.Count(member => member.Weight > 0) == 2; // a last owner could not migrate its slots
         bool isReturn = gone.Length > 0 && (isLeast || _random.Next(2) == 0);
         Member chosen = isReturn ? gone[_random.Next(gone.Length)] : _listed[_random.Next(_listed.Length)];
         return isReturn ? [.. _listed, chosen] : [.. _listed.Where(member => member != chosen)];
@@ -177,7 +186,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         return members;
     }
 
-    /// <returns>Whether a member was lost while the node learned of the change.</returns>
+    /// <summary>Gives a node a new member list.</summary>
+    /// <returns>Whether a member was lost while the node applied the change.</returns>
     private async Task<bool> TellAsync(SimulatedNode node, MembershipSnapshot members)
     {
         bool wasLost = false;

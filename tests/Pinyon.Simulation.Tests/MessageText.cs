@@ -5,7 +5,7 @@ using Pinyon.Routing;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Calls between members as lines of text, to follow one key through a seed that fails.</summary>
+/// <summary>Formats calls between members as text, to trace one key through a failing seed.</summary>
 internal static class MessageText
 {
     private static readonly string? Key = Environment.GetEnvironmentVariable("PINYON_TRACE");
@@ -16,7 +16,8 @@ internal static class MessageText
     {
         PeerHeader header = request.Header;
         var text = new StringBuilder($"(ring {(byte)header.RingChecksum:x2}) -> {to.Name} {request.Operation}");
-        text.Append(header.IsFinal ? " final" : "").Append(header.FallbackRank > 0 ? $" in place {header.FallbackRank}" : "");
+        text.Append(header.IsFinal ? " final" : "")
+            .Append(header.FallbackRank > 0 ? $" fallback rank {header.FallbackRank}" : "");
         bool isOfSlots = request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots;
         foreach ((int i, PeerItem item) in request.Items.Index())
         {
@@ -31,7 +32,7 @@ internal static class MessageText
         return text.ToString();
     }
 
-    /// <summary>What a node is to the key's slot, and the slot's order.</summary>
+    /// <summary>Describes the state of the key's slot at a node, and the slot's preference list.</summary>
     public static string Of(ClusterView view)
     {
         int slot = new CacheKey(Key!).Slot;

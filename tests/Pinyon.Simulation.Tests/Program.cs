@@ -2,7 +2,7 @@ using Xunit.Runner.InProc.SystemConsole;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Runs as many seeds as one likes, or else the tests.</summary>
+/// <summary>Runs the <c>seeds</c> command, or else the tests.</summary>
 internal static class Program
 {
     public static Task<int> Main(string[] arguments) => arguments is ["seeds", .. string[] options]

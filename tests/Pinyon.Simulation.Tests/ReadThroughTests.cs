@@ -2,23 +2,26 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>P2 and P3 with loaders (R3) and hot copies (R4), including clears and removals by tag.</summary>
+/// <summary>
+/// Checks the single-load and read-your-writes guarantees with loaders and the near cache, including clears and
+/// removals by tag.
+/// </summary>
 public sealed class ReadThroughTests(ITestOutputHelper output)
 {
-    // What is checked. Each key is a register that sets, deletes and loads write. A load writes a value of its own at
-    // the instant at which its loader is called, or never. Clears and removals by tag are deletes of every key, each
-    // with its own instant, because all values have the tag.
+    // Each key is checked as a register that sets, deletes and loads write. A load writes a unique value at the instant
+    // at which its loader is called, or never. Clears and removals by tag count as a separate delete of every key,
+    // because all values have the tag.
     //
-    // Why this is what R3 and P3 promise. A loader's result is as old as its call, so it may count as written then: for
-    // callers that joined its flight before a write detached it, and for all callers once it is stored if no write
-    // did. Both read it before any later write. In these worlds a loader is called in the same step in which its flight
-    // takes its version (ImmediateScheduler, and the gate allows more loads than there are), so no write falls between
-    // the two and the instant is exact. That would not hold if old values were returned while new ones are loaded:
-    // there is no refresh and no grace here.
+    // This model follows from the single-flight rule and the read-your-writes guarantee. A loader's result is as old as
+    // its call, so it may count as written at that instant. Callers that joined the flight before a write detached it
+    // read the result before that write. If no write detached the flight, the result is stored for all callers. In
+    // these simulations a loader is called in the same step in which its flight takes its version (ImmediateScheduler
+    // is used, and the load limit is never reached), so no write falls between the two. The model would not hold if old
+    // values were served during a load, so refresh and stale-if-error are disabled.
     //
-    // What is not checked. Between a load's call and its end other callers find nothing although the register has a
-    // value, and entries expire: so a look-up that finds nothing is ignored (Consistency.LossyRegister). That does not
-    // apply to gets that may load: they return a value or an error. LoadsOnceRule checks whether loads are needed.
+    // Misses are not checked (Consistency.LossyRegister): entries expire, and while a load runs, other callers miss
+    // although the register has a value. Gets that may load never miss; they return a value or an error. LoadsOnceRule
+    // checks that every load is necessary.
 
     private static readonly Origin Bad = new()
     {
@@ -39,7 +42,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
         var copies = new CopyCounting();
         Scenario scenario = With(name, Bad with { TakesMany = takesMany }) with
         {
-            Keys = takesMany ? 6 : 2,   // so many that one owner has several of them
+            Keys = takesMany ? 6 : 2, // enough keys that one owner has several
             Ended = copies.Add,
         };
 

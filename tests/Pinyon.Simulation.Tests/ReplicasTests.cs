@@ -4,8 +4,8 @@ using Pinyon.Routing;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// P3 with a replica of every entry (R9) and copies: the history is that of one register, and if no message is lost,
-/// owner and replica have the same entries in the end.
+/// Checks the read-your-writes guarantee with one replica and the near cache. The history must be linearizable, and if
+/// no message is lost, owner and replica must end up with the same entries.
 /// </summary>
 public sealed class ReplicasTests(ITestOutputHelper output)
 {
@@ -37,13 +37,14 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         int operations = Seeds.All.Sum(seed => Simulation.Run(scenario, seed).Count);
 
         output.WriteLine(
-            $"{Seeds.All.Count()} seeds, {operations} operations: {kept} kept by replicas, {skipped} skipped; "
+            $"{Seeds.All.Count()} seeds, {operations} operations: {kept} replicated, {skipped} skipped; "
             + $"{found} keys had a value in the end");
         kept.ShouldBeGreaterThan(0);
         (found > 0).ShouldBe(scenario.Faults.Count == 0);
     }
 
-    /// <returns>How many of the keys have a value.</returns>
+    /// <summary>Asserts that each owner and its replica have the same entries.</summary>
+    /// <returns>The number of keys that have a value.</returns>
     private static async Task<int> CompareAsync(World world, IReadOnlyList<string> keys)
     {
         await world.PassAsync(Quiet);
@@ -65,7 +66,10 @@ public sealed class ReplicasTests(ITestOutputHelper output)
 
     private static async Task<PeerResult> ReadAsync(SimulatedNode node, CacheKey key, int rank)
     {
-        var header = new PeerHeader(node.Node.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0) { FallbackRank = rank };
+        var header = new PeerHeader(node.Node.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0)
+        {
+            FallbackRank = rank,
+        };
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
         return (await node.Node.Handler.HandleAsync(request, TestContext.Current.CancellationToken)).Results[0];

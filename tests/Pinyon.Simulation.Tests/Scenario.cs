@@ -8,29 +8,32 @@ internal sealed record Scenario(string Name)
 {
     public int Nodes { get; init; } = 3;
 
-    /// <summary>How many of the nodes start with a weight of 0.</summary>
+    /// <summary>The number of nodes that start as lite members, with a weight of 0.</summary>
     public int Guests { get; init; }
 
     public int Clients { get; init; } = 6;
 
     public int Keys { get; init; } = 2;
 
-    /// <summary>The number of requests of each client in a spell.</summary>
+    /// <summary>The number of requests of each client in a round.</summary>
     public int Operations { get; init; } = 30;
 
-    /// <summary>How often clients and faults begin anew. Half of the keys are those of the last spell.</summary>
+    /// <summary>
+    /// The number of rounds, each of which restarts the clients and faults. Half of a round's keys are those of the
+    /// previous round.
+    /// </summary>
     public int Spells { get; init; } = 1;
 
-    /// <summary>The least time from the begin of one spell to that of the next.</summary>
+    /// <summary>The minimum time between the starts of two rounds.</summary>
     public TimeSpan SpellTime { get; init; }
 
-    /// <summary>The share of sets whose values are too long for a lane, 0 to 1.</summary>
+    /// <summary>The share of sets whose values are too large for a peer connection, 0 to 1.</summary>
     public double LongShare { get; init; }
 
-    /// <summary>The least share of gets among the requests, 0 to 1.</summary>
+    /// <summary>The minimum share of gets among the requests, 0 to 1.</summary>
     public double MoreGets { get; init; }
 
-    /// <summary>What clients ask for besides reading, setting and deleting.</summary>
+    /// <summary>The updates that clients send in addition to gets, sets and deletes.</summary>
     public Updates Updates { get; init; }
 
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
@@ -44,22 +47,22 @@ internal sealed record Scenario(string Name)
 
     public IReadOnlyList<Fault> Faults { get; init; } = [];
 
-    /// <summary>A node is frozen, or a link cut, for this at the longest.</summary>
+    /// <summary>The max time for which a node is frozen or a link is cut.</summary>
     public TimeSpan LongestFault { get; init; } = TimeSpan.FromSeconds(4);
 
     /// <summary>The share of restarts among the changes of a list, 0 to 1.</summary>
     public double RestartShare { get; init; } = 0.25;
 
-    /// <summary>Whether members find each other by gossip, instead of lists that all get.</summary>
+    /// <summary>Whether members find each other by gossip instead of a member list.</summary>
     public bool Gossips { get; init; }
 
-    /// <summary>Whether a request to a node that lives may end with an error (P5).</summary>
+    /// <summary>Whether a request to a live node may fail. If false, the failover guarantee is checked.</summary>
     public bool MayFail { get; init; } = true;
 
-    /// <summary>The news of a change of members reaches each node within this.</summary>
+    /// <summary>The max time until a membership change reaches each node.</summary>
     public TimeSpan SlowestNews { get; init; } = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long after a change, when all agree again, copies of before may still be read.</summary>
+    /// <summary>How long old near-cache entries may still be read after all members agree on a change.</summary>
     public TimeSpan CopiesOutlive { get; init; }
 
     /// <summary>Changes to the default options of the nodes.</summary>
@@ -74,15 +77,15 @@ internal sealed record Scenario(string Name)
     /// <summary>The origin of the factories of clients that use HybridCache; null = they use the group.</summary>
     public Origin? Factories { get; init; }
 
-    /// <summary>Gets the events of all HybridCaches.</summary>
+    /// <summary>Receives the events of all HybridCache instances.</summary>
     public Action<HybridCacheEvent>? OnEvent { get; init; }
 
     /// <summary>Checks each node after all clients have finished.</summary>
     public Action<SimulatedNode> Ended { get; init; } = _ => { };
 
     /// <summary>
-    /// Whether a value has one version only. Not where replicas come and go: one whose floor is higher makes the owner
-    /// issue a write anew before it is acknowledged (R2), and gets may have seen it before.
+    /// Whether each value has only one version. False if replicas change: a replica with a higher watermark makes the
+    /// owner reissue a write with a new version, and gets may already have seen the old version.
     /// </summary>
     public bool HasOneVersion { get; init; } = true;
 

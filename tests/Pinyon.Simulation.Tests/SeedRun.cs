@@ -19,12 +19,12 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
 
     public int Count => count;
 
-    /// <summary>The seeds that were run.</summary>
+    /// <summary>The number of seeds that have completed.</summary>
     public int Done { get; private set; }
 
     public TimeSpan Elapsed => TimeProvider.System.GetElapsedTime(_began);
 
-    /// <summary>Equal whenever the same seeds were run, by whatever threads and processes.</summary>
+    /// <summary>A hash of all runs. It depends only on the seeds, not on threads or processes.</summary>
     public ulong Trace => _trace;
 
     public ConcurrentQueue<SimulationException> Failures { get; } = [];
@@ -35,14 +35,14 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
         Array.ForEach(_threads, thread => thread.Start());
     }
 
-    /// <summary>Begins no more seeds.</summary>
+    /// <summary>Stops starting new seeds.</summary>
     public void Stop() => _isStopped = true;
 
-    /// <summary>Waits until all have ended.</summary>
+    /// <summary>Waits until all threads have exited.</summary>
     public void Wait() => Array.ForEach(_threads, thread => thread.Join());
 
-    /// <summary>Waits until all have ended, or for a while.</summary>
-    /// <returns>Whether all have ended.</returns>
+    /// <summary>Waits until all threads have exited or the timeout has passed.</summary>
+    /// <returns>Whether all threads have exited.</returns>
     public bool Wait(TimeSpan longest)
     {
         long began = TimeProvider.System.GetTimestamp();

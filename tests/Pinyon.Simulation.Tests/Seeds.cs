@@ -11,7 +11,7 @@ internal static class Seeds
 
     private static readonly int VeryFew = Tier.Size(usual: 2, full: 25);
 
-    /// <summary>Those that the environment names; null = none.</summary>
+    /// <summary>The seeds from the environment variables, or null if neither is set.</summary>
     public static IEnumerable<int>? Given { get; } = Read("PINYON_SEED") is { } seed ? [seed]
         : Read("PINYON_SEEDS") is { } count ? Enumerable.Range(1, count)
         : null;
@@ -21,7 +21,7 @@ internal static class Seeds
     /// <summary>Fewer seeds by default, for expensive worlds.</summary>
     public static IEnumerable<int> Fewer => Given ?? All.Take(Few);
 
-    /// <summary>Still fewer, for worlds that come in many kinds.</summary>
+    /// <summary>Even fewer seeds by default, for tests with many scenarios.</summary>
     public static IEnumerable<int> Fewest => Given ?? All.Take(VeryFew);
 
     private static int? Read(string variable) =>

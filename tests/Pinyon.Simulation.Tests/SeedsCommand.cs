@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>The command <c>seeds</c>: runs worlds in parallel, and shows how far it is and what failed.</summary>
+/// <summary>The <c>seeds</c> command, which runs simulations in parallel and shows progress and failures.</summary>
 internal static class SeedsCommand
 {
     private const string Usage = """
@@ -20,7 +20,7 @@ internal static class SeedsCommand
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Where there is no terminal, a line comes this often.</summary>
+    /// <summary>The interval between progress lines when the output is not a terminal.</summary>
     private static readonly TimeSpan LongStep = TimeSpan.FromSeconds(10);
 
     /// <returns>The exit code.</returns>

@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Reads, sets and deletes the same few keys as all other clients, and records the results.</summary>
 internal sealed class SimulatedClient(string name, World world, HistoryRecorder history, IReadOnlyList<string> keys)
 {
-    /// <summary>Of the requests that are no gets, how many are updates, if there are updates.</summary>
+    /// <summary>The share of updates among the writes, in scenarios with updates.</summary>
     private const double UpdateShare = 0.5;
 
     /// <summary>The tag of all values in a world with loaders.</summary>
@@ -14,7 +14,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private const double WaitsForFrozen = 0.2;
 
-    /// <summary>Of a long value; a lane takes 64 KB.</summary>
+    /// <summary>The size range of a large value. The limit of a peer connection is 64 KB.</summary>
     private const int LeastLong = 60 << 10, MostLong = 150 << 10;
 
     private double _longShare;
@@ -25,10 +25,12 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private bool _mayFail;
 
-    /// <summary>What a process answers that has ended in the meantime is lost.</summary>
+    /// <summary>Whether the response is lost because the target process has stopped since the request.</summary>
     private bool IsAnswerLost => _asked is { Process.IsStopped: true };
 
-    /// <summary>P5 is no promise for a node that was frozen during the request.</summary>
+    /// <summary>
+    /// Whether the target node was frozen during the request. The failover guarantee does not cover that case.
+    /// </summary>
     private bool WasFrozen => _asked is { Time: var time } && (time.IsFrozen || time.ThawedAt > _askedAt);
 
     public async Task RunAsync(Scenario scenario)
@@ -187,7 +189,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
             _ when IsAnswerLost => OperationOutcome.Unknown,
             null => OperationOutcome.Acknowledged,
             _ when !_mayFail && !WasFrozen => throw new InvalidOperationException(
-                $"P5: {operation.Kind} of {operation.Client} at {operation.Start.Time} failed: {error!.Message}"),
+                $"Failover guarantee violated: {operation.Kind} of {operation.Client} "
+                    + $"at {operation.Start.Time} failed: {error!.Message}"),
             CacheFailure.DeadlineExceeded or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },
@@ -197,7 +200,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private static CacheEntry? Loaded(CacheEntry? entry) => entry
         ?? throw new InvalidOperationException("A get ended without an error and without a value to load.");
 
-    /// <summary>The value in digits; spaces in front of them make it long.</summary>
+    /// <summary>Encodes a value as digits. A large value is padded with leading spaces.</summary>
     private CacheValue Bytes(long value, bool isLong = false)
     {
         int length = isLong ? world.Random.Next(LeastLong, MostLong) : 0;

@@ -5,8 +5,9 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Carries the gossip of a world. Each message travels on its own: it may be lost, come twice, and overtake
-/// others.</summary>
+/// <summary>
+/// Carries the gossip of a simulation. Each message may be lost, duplicated or reordered independently.
+/// </summary>
 internal sealed class SimulatedGossip(World world)
 {
     private const double Loss = 0.05;
@@ -18,10 +19,10 @@ internal sealed class SimulatedGossip(World world)
     private readonly Dictionary<HostPort, SimulatedNode> _nodes = [];
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
 
-    /// <summary>The way of one process to the others.</summary>
+    /// <summary>Returns the gossip transport of one process.</summary>
     public IGossipTransport From(Member member, SimulatedProcess process) => new Sender(this, member.Address, process);
 
-    /// <summary>Hands what is sent to a node's address to this process from now on.</summary>
+    /// <summary>Delivers messages for the node's address to this node from now on.</summary>
     public void Listen(SimulatedNode node) => _nodes[node.Member.Address] = node;
 
     public void Set(Member from, Member to, InProcessLinkState link) => _links[(from.Address, to.Address)] = link;
@@ -34,7 +35,11 @@ internal sealed class SimulatedGossip(World world)
             throw new SocketException((int)SocketError.ConnectionRefused);
         }
 
-        if (_links.GetValueOrDefault((from, to)) is InProcessLinkState.Silent || world.Random.NextDouble() < Loss) return;
+        if (_links.GetValueOrDefault((from, to)) is InProcessLinkState.Silent || world.Random.NextDouble() < Loss)
+        {
+            return;
+        }
+
         _ = DeliverAsync(node, message);
         if (world.Random.NextDouble() >= Duplication) return;
         await world.PauseAsync(Slowest);

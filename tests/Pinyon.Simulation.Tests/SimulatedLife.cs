@@ -5,18 +5,18 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>What happened in one run.</summary>
+/// <summary>The result of one simulation run.</summary>
 /// <param name="History">The operations of all keys.</param>
 /// <param name="Events">The faults.</param>
-/// <param name="Time">How long it took in virtual time.</param>
+/// <param name="Time">The duration of the run in virtual time.</param>
 internal sealed record SimulatedLife(IReadOnlyList<Operation> History, EventLog Events, TimeSpan Time)
 {
-    /// <summary>The requests of clients; one for many keys counts once.</summary>
+    /// <summary>The number of client requests. A request for many keys counts once.</summary>
     public int Requests => History
         .Where(each => each.Kind is not (OperationKind.Load or OperationKind.Change))
         .DistinctBy(each => (each.Client, each.Start.Time, each.Kind)).Count();
 
-    /// <summary>Equal for equal runs, in every process.</summary>
+    /// <summary>Returns a hash of the run. Equal runs have equal hashes, in every process.</summary>
     public ulong Trace()
     {
         var text = new StringBuilder();

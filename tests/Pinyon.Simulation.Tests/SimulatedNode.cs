@@ -4,15 +4,14 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>A node of a simulated world, with the clocks that it sees, its source of members, and its way to the
-/// others.</summary>
+/// <summary>A node of a simulation, with its clocks, its membership provider and its transport.</summary>
 internal sealed record SimulatedNode(
     PinyonNode Node, NodeTimeProvider Time, IMembershipProvider Source, SimulatedProcess Process)
 {
-    /// <summary>Null: it has a list of members.</summary>
+    /// <summary>The gossip provider, or null if the node uses a member list.</summary>
     public GossipMembership? Gossip => Source as GossipMembership;
 
-    /// <summary>Whether it has yet to join: a host lets no client in before.</summary>
+    /// <summary>Whether the node has not joined yet. A real host accepts no clients before the join.</summary>
     public bool IsStarting { get; set; }
 
     public Member Member => Node.Self;

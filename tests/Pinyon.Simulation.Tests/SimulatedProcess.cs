@@ -3,27 +3,33 @@ using Pinyon.Messages.Budget;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Stands between a node and the network; once it is stopped, nothing comes in or goes out.</summary>
+/// <summary>
+/// Intercepts the traffic between a node and the network. Once the process is stopped, it neither sends nor receives.
+/// </summary>
 internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport, IPeerHandler
 {
     private static readonly AsyncLocal<SimulatedProcess> Answering = new();
 
-    /// <summary>The newest version of the protocol that it says it speaks; it also speaks the one before.</summary>
+    /// <summary>
+    /// The newest protocol version that the process advertises. It also supports the previous version.
+    /// </summary>
     public int Protocol { get; init; } = Member.CurrentProtocolVersion;
 
-    /// <summary>How it has broken P1 or I7; null: it has not.</summary>
+    /// <summary>
+    /// A description of how the node forwarded a request or sent one without a deadline, or null if it did neither.
+    /// </summary>
     public string? Offence { get; private set; }
 
-    /// <summary>The node.</summary>
+    /// <summary>The request handler of the node.</summary>
     public IPeerHandler? Handler { get; set; }
 
-    /// <summary>Called when the node gives a silent member up, also one that is off its list already.</summary>
+    /// <summary>Called when the node gives up on a silent member, even one that is no longer on its list.</summary>
     public Action? GivesUp { get; init; }
 
-    /// <summary>Gets a line for each call that has ended; null: none are made.</summary>
+    /// <summary>Receives a line for each completed call. Null disables tracing.</summary>
     public Action<string>? Trace { get; init; }
 
-    /// <summary>Its writes to other members that have no answer yet.</summary>
+    /// <summary>The writes to other members that have no reply yet.</summary>
     public List<(string To, PeerRequest Request)> Writes { get; } = [];
 
     public bool IsStopped => Stopping.IsCancellationRequested;
@@ -57,7 +63,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private void Check(PeerOperation operation, TimeSpan timeout)
     {
-        if (operation.IsForOwner() && Answering.Value == this) Offence = $"It has sent on a member's {operation}.";
+        if (operation.IsForOwner() && Answering.Value == this) Offence = $"The node forwarded a member's {operation}.";
         if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Offence = $"A {operation} had no deadline.";
     }
 
@@ -78,7 +84,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
-        // Awaited here: what the node makes of the reply of a lane might continue on the thread pool.
+        // Await here, because the node's handling of a reply from a peer connection might continue on the thread pool.
         public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
@@ -106,8 +112,9 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
         public void Dispose() => inner.Dispose();
 
-        // A node that leaves does not log it, but still stands in for the member.
+        // A leaving node does not log the loss, but still serves as fallback for the member.
         private static bool IsLoss(PeerRequest request, PeerException fault) => fault.IsUnresponsive
-            || (request is { Operation: PeerOperation.RenewReadLease, Header.RingChecksum: 0 } && fault.Failure is PeerFailure.TimedOut);
+            || (request is { Operation: PeerOperation.RenewReadLease, Header.RingChecksum: 0 }
+                && fault.Failure is PeerFailure.TimedOut);
     }
 }

@@ -14,7 +14,7 @@ internal static class Simulation
     public static IReadOnlyList<Operation> Run(Scenario scenario, int seed) => Live(scenario, seed).History;
 
     /// <inheritdoc cref="Run"/>
-    /// <returns>All that happened.</returns>
+    /// <returns>The history, the events and the duration of the run.</returns>
     public static SimulatedLife Live(Scenario scenario, int seed)
     {
         var time = new ManualTimeProvider();

@@ -5,12 +5,13 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>A failed run, with the seed that reproduces it.</summary>
 internal sealed class SimulationException : Exception
 {
-    /// <summary>The faults that a message shows: the last ones before the rule was broken.</summary>
+    /// <summary>The max number of events in a message. The message shows the last ones before the violation.</summary>
     private const int MostEvents = 16;
 
+    /// <summary>Creates the exception for a failed run.</summary>
     /// <param name="scenario">The scenario.</param>
     /// <param name="seed">The seed.</param>
-    /// <param name="events">What went wrong before.</param>
+    /// <param name="events">The faults before the failure.</param>
     /// <param name="fault">The cause.</param>
     public SimulationException(Scenario scenario, int seed, EventLog events, Exception fault)
         : base(

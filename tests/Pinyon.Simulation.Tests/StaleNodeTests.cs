@@ -2,7 +2,7 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Checks the simulation itself: it must detect a node whose copies are never revoked.</summary>
+/// <summary>Checks the simulation itself: it must detect a node whose near cache is never invalidated.</summary>
 public sealed class StaleNodeTests(ITestOutputHelper output)
 {
     private static readonly Scenario Stale = new("stale copies")

@@ -2,10 +2,10 @@ using Pinyon.Messages;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>A deliberate fault: answers gets from copies that are never revoked, for a while.</summary>
+/// <summary>A deliberate bug: caches the replies to gets for a while and never invalidates them.</summary>
 /// <param name="inner">The real transport.</param>
-/// <param name="time">The clock of the copies.</param>
-/// <param name="copiesLive">The life of a copy.</param>
+/// <param name="time">The clock for expiration.</param>
+/// <param name="copiesLive">How long a reply is cached.</param>
 internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, TimeSpan copiesLive) : IPeerTransport
 {
     /// <inheritdoc/>

@@ -3,11 +3,11 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>One update that a simulated client asks for, and how its history has it.</summary>
+/// <summary>Sends one update for a simulated client and records it in the history.</summary>
 internal sealed class UpdateRequest(
     SimulatedClient client, World world, HistoryRecorder history, SimulatedNode node, string key)
 {
-    // So large, and chosen at random, that no two sums of a history are equal: a value tells all that went into it.
+    // Deltas are large and random so that no two sums in a history are equal: a value identifies all of its increments.
     private const long LeastDelta = 1L << 30;
     private const long MostDelta = 1L << 50;
 

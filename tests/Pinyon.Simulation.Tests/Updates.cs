@@ -1,6 +1,8 @@
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Which updates the clients of a world ask for. They do not mix, so that every value tells who made it.
+/// <summary>
+/// The updates that simulated clients send. The kinds are not mixed, so that every value identifies the operations that
+/// produced it.
 /// </summary>
 internal enum Updates
 {

@@ -3,8 +3,8 @@ using Pinyon.TestKit.Histories;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// P3 and R5 with updates, replicas (R9) and copies of everything (R4): each key is one register, whose value is read
-/// and written in one instant, once or not at all.
+/// Checks atomic updates with replicas and the near cache. Each key must be a linearizable register, and each update
+/// must be applied at most once.
 /// </summary>
 public sealed class UpdatesTests(ITestOutputHelper output)
 {

@@ -10,17 +10,19 @@ namespace Pinyon.Simulation.Tests;
 internal sealed class World : IAsyncDisposable
 {
     /// <summary>
-    /// The slowest messages of a lane. A ping over a new connection takes six of them, and with slower ones its answer
-    /// would not come within its second: every member would be taken for gone.
+    /// The max message delay with peer connections. A ping over a new connection takes six messages. With longer delays
+    /// the ping would miss its one-second timeout, and every member would be considered lost.
     /// </summary>
     private static readonly TimeSpan SlowestLane = TimeSpan.FromMilliseconds(150);
 
-    /// <summary>A node that finds no others begins without them.</summary>
+    /// <summary>The time after which a node that finds no other members starts alone.</summary>
     private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan JoinStep = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>After this no client waits for a process that has ended, and its timers can rest.</summary>
+    /// <summary>
+    /// The time after which no client waits for a stopped process, so that its timers can be stopped.
+    /// </summary>
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(10);
 
     private readonly ManualTimeProvider _time;
@@ -61,7 +63,7 @@ internal sealed class World : IAsyncDisposable
 
     public Scenario Scenario { get; }
 
-    /// <summary>The last process in each place; it may have ended.</summary>
+    /// <summary>The latest process at each node index. A process may have stopped.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
     public WorldWatch Watch { get; }
@@ -71,14 +73,16 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The only source of randomness.</summary>
     public Random Random { get; }
 
-    /// <summary>Whether nodes talk by the real protocols. If not, each message travels on its own and may overtake any
-    /// other.</summary>
+    /// <summary>
+    /// Whether nodes use the real protocols. If false, each message is delivered independently and may overtake any
+    /// other.
+    /// </summary>
     public bool HasLanes { get; }
 
-    /// <summary>What went wrong so far.</summary>
+    /// <summary>The faults and member losses so far.</summary>
     public EventLog Events { get; }
 
-    /// <summary>The keys of all spells.</summary>
+    /// <summary>The keys of all rounds.</summary>
     public IReadOnlyList<string> Keys { get; }
 
     /// <inheritdoc cref="Scenario.LongestFault"/>
@@ -104,8 +108,10 @@ internal sealed class World : IAsyncDisposable
         return others[Random.Next(others.Length)];
     }
 
-    /// <summary>Waits until all have found each other, if they gossip; or know each other's clocks, if those are wrong.
-    /// A host does not serve before that either.</summary>
+    /// <summary>
+    /// Waits until gossiping nodes have found each other, or until nodes with skewed clocks have exchanged them. A real
+    /// host does not serve earlier either.
+    /// </summary>
     public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync()
         : Scenario.ClockError == TimeSpan.Zero ? Task.CompletedTask
         : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.ProbeAsync())));
@@ -116,7 +122,9 @@ internal sealed class World : IAsyncDisposable
     /// <summary>Advances the time.</summary>
     public Task PassAsync(TimeSpan span) => Task.Delay(span, _time);
 
-    /// <summary>The process that runs now in the place of another; any one if there is none.</summary>
+    /// <summary>
+    /// Returns the process that replaced <paramref name="node"/>, or any running process if there is none.
+    /// </summary>
     public SimulatedNode NodeAfter(SimulatedNode node) =>
         Running.FirstOrDefault(each => each.Member.Name == node.Member.Name) ?? AnyNode();
 
@@ -129,7 +137,8 @@ internal sealed class World : IAsyncDisposable
         if (isBothWays) SetLink(to, from, link, isBothWays: false);
     }
 
-    public void BreakConnections(SimulatedNode one, SimulatedNode other) => _network.BreakConnections(one.Member, other.Member);
+    public void BreakConnections(SimulatedNode one, SimulatedNode other) =>
+        _network.BreakConnections(one.Member, other.Member);
 
     public void Freeze(SimulatedNode node)
     {
@@ -143,7 +152,7 @@ internal sealed class World : IAsyncDisposable
         node.Time.Thaw();
     }
 
-    /// <summary>Ends a process, whatever it is doing.</summary>
+    /// <summary>Stops a process immediately.</summary>
     public void Stop(SimulatedNode node)
     {
         node.Process.Stop();
@@ -152,10 +161,10 @@ internal sealed class World : IAsyncDisposable
         _time.CreateTimer(_ => node.Time.Freeze(), state: null, LongestEnd, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Starts a process in the place of one that has ended.</summary>
-    /// <param name="old">The one that has ended.</param>
-    /// <param name="member">The new one.</param>
-    /// <param name="members">Its list, or its seeds.</param>
+    /// <summary>Starts a process that replaces a stopped one.</summary>
+    /// <param name="old">The stopped process.</param>
+    /// <param name="member">The new member.</param>
+    /// <param name="members">The member list or the seeds of the new member.</param>
     public void Replace(SimulatedNode old, Member member, IReadOnlyList<Member> members)
     {
         Events.Add($"{member.Name} starts");
@@ -224,7 +233,7 @@ internal sealed class World : IAsyncDisposable
         return started;
     }
 
-    /// <summary>As a host does it: a node knows others before it asks them for its slots.</summary>
+    /// <summary>Joins like a real host: the node discovers the other members before it requests its slots.</summary>
     private async Task JoinAsync(SimulatedNode node)
     {
         node.IsStarting = true;

@@ -5,25 +5,30 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Looks into the nodes of a world, and writes down when they did not all agree and reach each other.
+/// <summary>
+/// Monitors the nodes of a simulation, and records the periods in which they disagreed or could not reach each other.
 /// </summary>
-/// <remarks>It looks some thousand times for a seed, so a look allocates nothing.</remarks>
+/// <remarks>The monitor polls thousands of times per seed, so a poll must not allocate.</remarks>
 internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryRecorder history, TimeProvider time)
 {
-    /// <summary>A member notices within this that another one is lost, or was: a silence, and a ping.</summary>
+    /// <summary>
+    /// The max time until a member detects that another is or was lost: a period of silence plus a ping.
+    /// </summary>
     private static readonly TimeSpan LongestNotice = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>All is settled within this after a fault has ended (I1, I2, I3).</summary>
+    /// <summary>The time after a fault within which the cluster must settle.</summary>
     private static readonly TimeSpan LongestCatchUp = TimeSpan.FromMinutes(1);
 
-    /// <summary>Worlds have the same few names. Tables that stay in use are not dealt again for the next one.</summary>
+    /// <summary>
+    /// Keeps slot tables alive. Simulations share a few member names, so later runs need not rebuild the tables.
+    /// </summary>
     private static readonly ConcurrentDictionary<ulong, SlotTable> Tables = new();
 
     private readonly int[] _slots = [.. world.Keys.Select(key => new CacheKey(key).Slot).Distinct()];
 
-    /// <summary>By place; null: its process has ended.</summary>
+    /// <summary>The views by node index. Null for a stopped process.</summary>
     private readonly ClusterView?[] _views = new ClusterView?[nodes.Length];
 
     private bool _isAnyShared;
@@ -35,13 +40,14 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
     /// <summary>Whether lists of members have changed in this world.</summary>
     public bool IsChanging { get; set; }
 
-    /// <summary>A member that has given everything away, so that nothing is lost with it.</summary>
+    /// <summary>A member that has migrated all of its slots, so that stopping it loses nothing.</summary>
     public string? Restarting { get; set; }
 
-    /// <summary>Lives through a fault, and writes down if a member took another one for lost.</summary>
+    /// <summary>Runs a fault, and records a change in the history if a member considered another one lost.</summary>
     /// <remarks>
-    /// Then a stand-in may have answered in the place of an owner (R6). P3 holds again when all reach each other and
-    /// have what was written meanwhile, and nothing is lost. A fault that no member notices changes nothing at all.
+    /// In that case a fallback may have served the owner's keys. The read-your-writes guarantee holds again, and
+    /// nothing is lost, once all members reach each other and all hints are delivered. A fault that no member detects
+    /// does not relax the checks.
     /// </remarks>
     public async Task SufferAsync(Func<Task> fault)
     {
@@ -53,17 +59,19 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         Task over = fault();
         await UntilAsync(() =>
         {
-            // One may have been lost since the last look. Where members have changed, an owner may be behind.
+            // A member may have been lost since the last poll. After a membership change, an owner may have missed
+            // writes.
             bool isAnyBehind = IsAnyBehind();
             bool isAnyLost = IsAnyLost() || losses != world.Events.Losses || (isAnyBehind && IsChanging);
 
-            // A member that has restarted, and is cut off then, is lost like any other until its link opens.
-            isAnyLost |= wasAnyLost && IsAnyLink(static (link, _) => link is { State: LinkState.Down, HasExited: false });
+            // A member that restarts and is then cut off counts as lost until its link opens.
+            isAnyLost |= wasAnyLost
+                && IsAnyLink(static (link, _) => link is { State: LinkState.Down, HasExited: false });
 
-            // A slot that goes back to its owner changes hands like any other: its copies last for a lease (P3).
+            // A slot that returns to its owner migrates like any other: its near-cache entries last for one read lease.
             bool mayHaveCopies = wasAnyLost && time.GetElapsedTime(_movedAt) < world.Scenario.CopiesOutlive;
             if (isAnyLost || isAnyBehind || mayHaveCopies || !over.IsCompleted) calm = default;
-            if (calm <= Step) end = history.Now();   // it has become calm since the last look
+            if (calm <= Step) end = history.Now(); // the cluster has settled since the last poll
             wasAnyLost |= isAnyLost;
             losses = world.Events.Losses;
             return (calm += Step) >= LongestNotice;
@@ -72,8 +80,10 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         if (wasAnyLost) WriteDown("a member was lost", start, end);
     }
 
-    /// <summary>Waits until all who gossip see each other, the slot of each key is held by its owner alone, and
-    /// replicas have what they missed.</summary>
+    /// <summary>
+    /// Waits until all gossiping members see each other, only its owner serves the slot of each key, and replicas have
+    /// received their missed writes.
+    /// </summary>
     /// <returns>Whether a member was lost meanwhile.</returns>
     public async Task<bool> WhenSettledAsync()
     {
@@ -88,11 +98,14 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         return waited <= LongestCatchUp ? wasAnyLost : throw new InvalidOperationException($"Not settled: {this}");
     }
 
-    /// <summary>Waits until spare replicas have brought what a lost owner had, or are not needed.</summary>
+    /// <summary>
+    /// Waits until spare replicas have migrated the entries of a lost owner, or are no longer needed.
+    /// </summary>
     public Task WhenNoneIsSpareAsync() =>
-        UntilAsync(() => !IsAnyBehind() && Array.TrueForAll(_views, static view => view?.States.SpareSlots.IsEmpty ?? true));
+        UntilAsync(() => !IsAnyBehind()
+            && Array.TrueForAll(_views, static view => view?.States.SpareSlots.IsEmpty ?? true));
 
-    /// <summary>Writes down a time in which a key may have two members that answer for it.</summary>
+    /// <summary>Records a period in which two members may have served the same key.</summary>
     public void WriteDown(string what, Moment start, Moment end, bool mayLose = false)
     {
         foreach (string key in world.Keys)
@@ -108,13 +121,14 @@ internal sealed class WorldWatch(World world, SimulatedNode[] nodes, HistoryReco
         }
     }
 
-    /// <summary>Whether a member takes another one for lost, or two answer for one slot because one of them was.
+    /// <summary>
+    /// Returns whether a member considers another one lost, or two members serve one slot after such a loss.
     /// </summary>
     public bool IsAnyLost() =>
         IsAnyLink(static (link, restarting) => link.State is LinkState.Down && link.Member.Name != restarting)
         || _isAnyShared;
 
-    /// <summary>Whether a replica has missed a write, of any key, and does not have it yet.</summary>
+    /// <summary>Returns whether any replica has missed a write that is not yet delivered.</summary>
     public bool IsAnyBehind() => IsAnyLink(static (link, _) => !link.Hints.IsCaughtUp);
 
     public override string ToString() => string.Join("; ", _slots.Select(slot =>

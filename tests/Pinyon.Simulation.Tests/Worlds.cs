@@ -1,17 +1,17 @@
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>A world for every seed: a minute of its time, in which something goes wrong every ten seconds.</summary>
+/// <summary>Creates a scenario for every seed: one minute of virtual time, with faults every ten seconds.</summary>
 /// <remarks>
-/// The seed chooses the kind of the world and everything that happens in it. Clients work in spells, each with faults,
-/// and half of the keys of a spell are those of the last one. So a history stays short enough to be checked, and what a
-/// fault has left behind is still found in the next spell.
+/// The seed determines the kind of scenario and every event in it. Clients work in rounds, each with faults, and half
+/// of a round's keys are those of the previous round. Each key's history therefore stays short enough to check, and the
+/// next round still detects damage that a fault left behind.
 /// </remarks>
 internal static class Worlds
 {
     /// <summary>From this seed on, clients use HybridCache.</summary>
     public const int FirstHybrid = 1_000_000;
 
-    /// <summary>From this seed on, members change while others are lost, in every spell.</summary>
+    /// <summary>From this seed on, members change while others are lost, in every round.</summary>
     public const int FirstStorm = 2_000_000;
 
     private const int Spells = 6;
@@ -56,7 +56,7 @@ internal static class Worlds
     {
         Throws = 0.1,
         Hangs = 0.02,
-        Hanging = TimeSpan.FromSeconds(12),   // longer than the right to load lasts
+        Hanging = TimeSpan.FromSeconds(12), // longer than a load lease
         LongestLife = TimeSpan.FromSeconds(20),
     };
 
@@ -80,11 +80,12 @@ internal static class Worlds
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
+    /// <summary>Creates the scenario for a seed.</summary>
     /// <param name="seed">The seed.</param>
-    /// <param name="kind">The name of a kind; null = the one that the seed chooses.</param>
+    /// <param name="kind">The name of a kind, or null to let the seed choose.</param>
     public static Scenario Of(int seed, string? kind = null)
     {
-        // Odd seeds have lanes, even ones single messages (Simulation): each kind gets both.
+        // Odd seeds use peer connections and even seeds use single messages (see Simulation). Each kind gets both.
         var kinds = seed < FirstHybrid ? All : seed < FirstStorm ? Hybrid : Storms;
         (string name, Func<Scenario, Scenario> make) =
             kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);

@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>All promises at once: a thousand seeds, each a minute of a world in which something always fails.</summary>
+/// <summary>Checks all guarantees at once, with many seeds that each simulate a minute of continuous faults.</summary>
 public sealed class WorldsTests(ITestOutputHelper output)
 {
     private static readonly int Usual = Tier.Size(usual: 50, full: 1000);
@@ -26,8 +26,9 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Theory]
-    [InlineData(20_740, "gossip and a kill during a join")]   // a new node stood in, with a clock that was behind
-    [InlineData(21_557, "expiring values")]   // a stand-in answered with a value that had expired at its owner
+    // a new node served as fallback with a clock that was behind
+    [InlineData(20_740, "gossip and a kill during a join")]
+    [InlineData(21_557, "expiring values")] // a fallback returned a value that had expired at its owner
     public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed, string kind) =>
         Simulation.Run(Worlds.Of(seed, kind), seed);
 

@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Pinyon.TestKit;
 
-/// <summary>A CA that issues what a test asks for.</summary>
+/// <summary>A certificate authority that issues certificates for tests.</summary>
 internal sealed class TestAuthority : IDisposable
 {
     public static readonly DateTimeOffset Now = TimeProvider.System.GetUtcNow();
@@ -22,9 +22,10 @@ internal sealed class TestAuthority : IDisposable
 
     public string Pem => Certificate.ExportCertificatePem();
 
-    /// <param name="name">Its DNS name; null = none.</param>
-    /// <param name="from">Days from now to its first.</param>
-    /// <param name="to">Days from now to its last.</param>
+    /// <summary>Issues a certificate.</summary>
+    /// <param name="name">The DNS name, or null for none.</param>
+    /// <param name="from">The start of the validity period, in days from now.</param>
+    /// <param name="to">The end of the validity period, in days from now.</param>
     public X509Certificate2 Issue(string? name, int from = -1, int to = 1)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

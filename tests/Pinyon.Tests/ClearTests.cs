@@ -5,7 +5,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 
-/// <summary>Clear and remove by tag: at once for every reader, on every member; the memory follows.</summary>
+/// <summary>A clear or a removal by tag takes effect immediately on every member. The memory is freed later.</summary>
 public sealed class ClearTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a", "b", "c");

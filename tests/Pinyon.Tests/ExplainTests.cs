@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 
-/// <summary>P8: the location and state of a key, and a node's statistics of a group.</summary>
+/// <summary>Tests the explanation of a key's location and state, and a node's statistics of a group.</summary>
 public sealed class ExplainTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();

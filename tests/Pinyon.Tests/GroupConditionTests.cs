@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 
-/// <summary>Compare-and-set through any node, and its unknown outcome when no answer comes.</summary>
+/// <summary>Tests compare-and-set through any node, and its unknown outcome when no reply arrives.</summary>
 public sealed class GroupConditionTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a", "b", "c");

@@ -69,7 +69,7 @@ public sealed class GroupTests : IAsyncDisposable
             (await On('a').GetIfPresentAsync(key, Cancellation)).ShouldBeNull();
         }
 
-        // Their memory came back without a request for it.
+        // The memory of the entries is freed without any request.
         _cluster.Time.Advance(TimeSpan.FromSeconds(1));
         "abc".Sum(node => On(node).Statistics.Store.Entries).ShouldBe(0);
     }

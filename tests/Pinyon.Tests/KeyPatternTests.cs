@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Pinyon.Tests;
 
-/// <summary>Which keys a pattern means, as Redis has it.</summary>
+/// <summary>Tests that key patterns match as they do in Redis.</summary>
 public sealed class KeyPatternTests
 {
     [Theory]
@@ -50,7 +50,7 @@ public sealed class KeyPatternTests
     [Fact]
     public void Matches_APatternOfManyStars_TakesStepsInProportion()
     {
-        // By recursion, this takes longer than the universe is old.
+        // A recursive matcher would take exponential time for this pattern.
         var pattern = KeyPattern.Glob(string.Concat(Enumerable.Repeat("a*", 255)) + "b");
         byte[] key = Encoding.UTF8.GetBytes(new string('a', 5000));
 

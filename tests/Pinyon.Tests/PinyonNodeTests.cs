@@ -121,7 +121,7 @@ public sealed class PinyonNodeTests
         }
     }
 
-    /// <summary>Its timers never fire, and end when a task does.</summary>
+    /// <summary>A clock whose timers never fire, and whose timers finish disposing when a task completes.</summary>
     private sealed class BusyTimers(Task end) : TimeProvider, ITimer
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
@@ -136,7 +136,7 @@ public sealed class PinyonNodeTests
         public ValueTask DisposeAsync() => new(end);
     }
 
-    /// <summary>A clock without timers: they cannot be made, or not be disposed.</summary>
+    /// <summary>A clock whose timers throw when they are created or disposed.</summary>
     private sealed class BrokenTimers(bool failsAtOnce) : TimeProvider
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>

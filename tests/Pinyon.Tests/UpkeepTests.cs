@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
 
-/// <summary>What a node does every 100 ms, on the thread of a timer.</summary>
+/// <summary>Tests the maintenance that a node runs every 100 ms on a timer thread.</summary>
 public sealed class UpkeepTests : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -52,7 +52,7 @@ public sealed class UpkeepTests : IAsyncDisposable
 
         Tick();
 
-        looks.ShouldBe(1, "it did not even look at the clock");
+        looks.ShouldBe(1, "the tick did not even read the clock");
         ended.Set();
         await last;
 

@@ -2,7 +2,7 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 
-/// <summary>What is allowed while members disagree about an owner, and what is not.</summary>
+/// <summary>Tests which histories are allowed while members disagree about an owner.</summary>
 public sealed class DisputesTests
 {
     [Fact]

@@ -4,11 +4,12 @@ using Pinyon.TestKit.Histories;
 namespace Pinyon.Simulation.Tests.Histories;
 
 /// <summary>
-/// Reads histories from drawings: one operation on a line, its words, then its time from left to right.
+/// Parses histories from text diagrams. Each line has one operation: its description, then its time span from left to
+/// right.
 /// </summary>
 /// <remarks>
-/// <c>set 1 v7 |--|</c>, <c>get 1 |--|</c>, <c>get nothing |--|</c>, <c>delete |--|</c>, <c>load 1 |--|</c>; the last
-/// character is <c>|</c> for acknowledged, <c>x</c> for failed, <c>?</c> for unknown.
+/// Examples: <c>set 1 v7 |--|</c>, <c>get 1 |--|</c>, <c>get nothing |--|</c>, <c>delete |--|</c>, <c>load 1 |--|</c>.
+/// The last character is <c>|</c> for acknowledged, <c>x</c> for failed and <c>?</c> for unknown.
 /// </remarks>
 internal static partial class HistoryText
 {

@@ -36,7 +36,6 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Whatever the strict rule allows, the weak one does.</summary>
     [Fact]
     public void Allows_ByTheWeakRule_WhateverTheStrictOneAllows()
     {

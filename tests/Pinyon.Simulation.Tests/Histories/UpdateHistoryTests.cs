@@ -2,7 +2,7 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 
-/// <summary>The checker with updates: what it must allow and what it must catch.</summary>
+/// <summary>Tests which histories with updates the checker accepts and rejects.</summary>
 public sealed class UpdateHistoryTests
 {
     [Fact]
@@ -50,10 +50,10 @@ public sealed class UpdateHistoryTests
     }
 
     [Theory]
-    [InlineData(15, true, true)]      // the unknown one came in between
-    [InlineData(5, true, true)]       // or never
-    [InlineData(20, false, false)]    // it came twice
-    [InlineData(10, false, true)]     // what was there was lost before it came
+    [InlineData(15, true, true)] // the unknown increment was applied in between
+    [InlineData(5, true, true)] // it was never applied
+    [InlineData(20, false, false)] // it was applied twice
+    [InlineData(10, false, true)] // the entry was lost before it was applied
     public void Allows_AnIncrementOfUnknownOutcome_OnceOrNever(long seen, bool strictly, bool lossy)
     {
         Operation[] history =
@@ -69,7 +69,7 @@ public sealed class UpdateHistoryTests
 
     [Theory]
     [InlineData(6, 101_102, true)]
-    [InlineData(3, 102, false)]       // the append said that it came behind something
+    [InlineData(3, 102, false)] // the length shows that the append followed an existing value
     [InlineData(6, 102_101, false)]   // not at the beginning
     public void Allows_AnAppend_BehindWhatWasThere(int length, long seen, bool isGood)
     {

@@ -4,7 +4,7 @@ using Pinyon.TestKit.Network;
 
 namespace Pinyon.Simulation.Tests.VirtualTime;
 
-/// <summary>Two members that talk by the real protocols over a network in memory.</summary>
+/// <summary>Tests two members that use the real protocols over an in-memory network.</summary>
 public sealed class SimulatedNetworkTests : IPeerHandler
 {
     private static readonly Member Client = new("client", "client:1");

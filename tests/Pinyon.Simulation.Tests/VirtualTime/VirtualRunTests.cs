@@ -36,7 +36,8 @@ public sealed class VirtualRunTests
     [Fact]
     public void Run_WhatWaitsForNothing_IsAnError() =>
         Should.Throw<InvalidOperationException>(() =>
-            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
+            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task))
+            .Message.ShouldContain("is hung");
 
     [Fact]
     public void Run_WhatOnlyTimersKeepAlive_IsAnErrorWhenTheTimeIsOver()
@@ -44,7 +45,8 @@ public sealed class VirtualRunTests
         using ITimer ticks = _time.CreateTimer(_ => { }, state: null, TimeSpan.Zero, TimeSpan.FromMinutes(1));
 
         Should.Throw<InvalidOperationException>(() =>
-            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task)).Message.ShouldContain("is hung");
+            VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task))
+            .Message.ShouldContain("is hung");
     }
 
     [Fact]

@@ -2,12 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>A rule for histories.</summary>
+/// <summary>A consistency rule that a history must satisfy.</summary>
 /// <param name="IsRegister">
-/// true: each key is a linearizable register (<see cref="RegisterSearch"/>); false: no get returns a value older than
-/// the last acknowledged write (<see cref="StaleRule"/>).
+/// If true, each key must be a linearizable register (<see cref="RegisterSearch"/>). If false, no get may return a
+/// value older than the last acknowledged write (<see cref="StaleRule"/>).
 /// </param>
-/// <param name="MayLose">Entries may be evicted or expire, so a get may find nothing at any time.</param>
+/// <param name="MayLose">Whether entries may be evicted or expire, so that a get may miss at any time.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Consistency(bool IsRegister, bool MayLose)
 {
@@ -17,7 +17,9 @@ internal readonly record struct Consistency(bool IsRegister, bool MayLose)
 
     public static Consistency NeverStale => new(IsRegister: false, MayLose: false);
 
-    /// <summary>Promise P3 for a cache: entries may be lost, but older values must not return.</summary>
+    /// <summary>
+    /// The read-your-writes guarantee of a cache: entries may be lost, but older values must not reappear.
+    /// </summary>
     public static Consistency LossyNeverStale => new(IsRegister: false, MayLose: true);
 
     /// <summary>Whether the operations of one key satisfy the rule.</summary>

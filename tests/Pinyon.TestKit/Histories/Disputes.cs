@@ -1,25 +1,26 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>What a history promises while members disagree about a key's owner: as long as a change takes.</summary>
+/// <summary>Relaxes a history for the periods in which members disagree about the owner of a key.</summary>
 internal static class Disputes
 {
-    // P3 holds while all members agree. From the first member that sees a change of owners to the last, and until each
-    // replica that missed a write has learned of it, the last owner and the next one may both serve the key:
+    // The read-your-writes guarantee holds while all members agree. A dispute lasts from the first member that sees a
+    // change of owner to the last, and until every replica has received the writes that it missed. During a dispute,
+    // both the old and the new owner may serve the key, so:
     //
-    //   * gets in this time say nothing
-    //   * a write in this time takes effect, at one of the two, and may come again as late as the end of this time:
-    //     what the other one had may be what remains. If it lasts longer, it may come again as long as it lasts: it is
-    //     sent again when its member was lost, which may have applied it (R5)
-    //   * once in this time the entry may be lost, if the change says so
-    //   * a load that began in this time may have read its origin, to others' eyes, as late as its end
+    // * Gets are not checked.
+    // * A write takes effect at one of the two owners, and may take effect again until the dispute ends, because either
+    //   owner's entry may survive. A write that outlasts the dispute may take effect again until it completes: it is
+    //   retried if its member is lost, although that member may have applied it.
+    // * The entry may be lost once, if the outcome of the change allows that.
+    // * A load that starts during the dispute may appear to have read its origin as late as the end of the dispute.
     //
-    // An update in this time builds on what only one of the two had. What follows it is not checked.
+    // An update during a dispute is based on the entry of only one owner, so later operations are not checked.
     //
-    // So what is there afterwards is nothing, or a write in this time, or one of before if none followed it. As soon as
-    // all agree, everything holds as ever: what was lost does not come back, and what is seen is the last write. Where
-    // an owner changes, versions say nothing about an order, so they are left out.
+    // After the dispute, the key is missing, has a value written during the dispute, or has an earlier value that no
+    // write replaced. Once all members agree, the usual rules apply again: lost entries do not reappear, and gets
+    // return the last write. Versions do not order writes across a change of owner, so they are removed.
 
-    /// <summary>The operations of one key, with what proves nothing left out.</summary>
+    /// <summary>Returns the operations of one key, without the results that a dispute makes uncheckable.</summary>
     public static Operation[] Relax(IReadOnlyList<Operation> operations)
     {
         long end = operations
@@ -56,7 +57,10 @@ internal static class Disputes
             : [operation];
     }
 
-    /// <summary>The same write, where it may come again: not before the change, and not after both.</summary>
+    /// <summary>
+    /// Returns a possible repetition of a write: no earlier than the start of the change, and no later than the end of
+    /// both the write and the change.
+    /// </summary>
     private static Operation Again(Operation write, Operation change)
     {
         Moment end = write.End.Order > change.End.Order ? write.End : change.End;
@@ -65,7 +69,7 @@ internal static class Disputes
             Start = write.Start.Order > change.Start.Order ? write.Start : change.Start,
             End = end,
             Client = $"{write.Client}, again",
-            Kind = OperationKind.Load,   // as a load: it may be kept or not
+            Kind = OperationKind.Load, // like a load, the repetition is optional
             Outcome = OperationOutcome.Acknowledged,
             DisputedUntil = end.Order,
         };

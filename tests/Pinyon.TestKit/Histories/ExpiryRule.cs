@@ -1,19 +1,22 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>Promise P6: a value whose time to live is over is never seen again.</summary>
+/// <summary>Checks the expiration guarantee: a value is never returned after its time to live has passed.</summary>
 internal static class ExpiryRule
 {
-    // Who gave which value a time to live is not known, but this is:
+    // The history does not show which value an expire applied to, but this pattern is always a violation:
     //
     //   set 1     |---|
-    //   expire         |--------|                     1, or a later value, ends 300 ms after the expire at the latest,
-    //   get → 1                      300 ms   |---|   unless another expire may have come behind it: so this is wrong
+    //   expire         |--------|
+    //   get → 1                      300 ms   |---|
     //
-    // If it was a later value that got the time, the get is stale, which is wrong too.
+    // Value 1, or a later value, expires at most 300 ms after the expire completes, unless another expire may have
+    // followed. If the expire applied to a later value, the get is stale, which is also a violation.
 
     /// <summary>Returns the gets that break the rule.</summary>
     /// <param name="operations">The operations of one key.</param>
-    /// <param name="slack">How much later a member may drop a value that was on its way to it.</param>
+    /// <param name="slack">
+    /// How much later a value may expire at a member because it was in transit to that member.
+    /// </param>
     public static IEnumerable<Operation> Broken(IReadOnlyList<Operation> operations, TimeSpan slack) =>
         from get in operations
         where get is { Kind: OperationKind.Get, IsCertain: true, Value: not null } && !IsDuringAChange(operations, get)
@@ -21,7 +24,7 @@ internal static class ExpiryRule
             && operations.Any(expire => IsOver(set, expire, get, slack) && !MayHaveBeenUndone(operations, expire, get)))
         select get;
 
-    // A stand-in does not learn of an expire at the owner, like any other write (P3).
+    // A fallback node does not see an expire that was applied at the owner, as with any other write.
     private static bool IsDuringAChange(IReadOnlyList<Operation> operations, Operation get) => operations.Any(change =>
         change.Kind is OperationKind.Change
         && change.Start.Order < get.End.Order && get.Start.Order < change.End.Order);

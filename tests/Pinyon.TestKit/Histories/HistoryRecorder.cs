@@ -4,8 +4,8 @@ namespace Pinyon.TestKit.Histories;
 
 /// <summary>Records the operations of many clients with their times. Thread-safe.</summary>
 /// <remarks>
-/// The order comes from one counter: it is taken before a request leaves and after its answer has come, so an
-/// operation that ended before another began has the lower number, whatever the clock's resolution.
+/// One counter defines the order. It is incremented before a request is sent and after its response arrives. An
+/// operation that completed before another started therefore has the lower number, whatever the clock's resolution.
 /// </remarks>
 /// <param name="time">The clock of all recorded times.</param>
 internal sealed class HistoryRecorder(TimeProvider time)
@@ -21,7 +21,7 @@ internal sealed class HistoryRecorder(TimeProvider time)
     public void Add(string key, Operation operation) =>
         _operations.GetOrAdd(key, _ => new ConcurrentQueue<Operation>()).Enqueue(operation);
 
-    /// <summary>Hands out the operations of each key.</summary>
+    /// <summary>Calls <paramref name="visitor"/> with the operations of each key.</summary>
     public void Visit(Action<string, IReadOnlyList<Operation>> visitor)
     {
         foreach ((string key, ConcurrentQueue<Operation> queue) in _operations.OrderBy(pair => pair.Key))
@@ -30,8 +30,8 @@ internal sealed class HistoryRecorder(TimeProvider time)
         }
     }
 
-    /// <summary>Holds every key to a rule.</summary>
-    /// <exception cref="HistoryException">A key breaks it; the message shows where.</exception>
+    /// <summary>Checks the history of every key against a rule.</summary>
+    /// <exception cref="HistoryException">A key violates the rule. The message shows the operations.</exception>
     public void Check(Consistency consistency)
     {
         foreach ((string key, ConcurrentQueue<Operation> queue) in _operations.OrderBy(pair => pair.Key))

@@ -2,8 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>A point in a history. Its place in the order decides; the time is for people.</summary>
-/// <param name="Order">Unique in the history and growing in real time, across all clients.</param>
-/// <param name="Time">Since the history began.</param>
+/// <summary>
+/// A point in a history. The checkers use only <see cref="Order"/>; the time is for display and for expiration checks.
+/// </summary>
+/// <param name="Order">
+/// A sequence number that is unique in the history and increases in real time, across all clients.
+/// </param>
+/// <param name="Time">The time since the history started.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Moment(long Order, TimeSpan Time);

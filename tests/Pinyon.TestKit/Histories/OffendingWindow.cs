@@ -1,16 +1,19 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>Cuts a history that breaks its rule down to the few operations that break it already.</summary>
+/// <summary>Shrinks a history that violates its rule to a small counterexample.</summary>
 internal static class OffendingWindow
 {
-    // First everything after the earliest fault goes, then whatever can go from before it while what remains still
-    // breaks the rule, in ever smaller pieces. Only such parts go without which a good history stays good, so that
-    // what remains is really a fault of the whole: gets; writes together with every get that saw them; deletes
-    // together with the gets that may have seen nothing because of them (not those that came after another write
-    // which came after the delete). A fault that the weaker rule sees is sought by the weaker rule, which is quick
-    // about it and leaves what is easier to understand.
+    // First remove every operation after the earliest violation. Then remove earlier operations, in ever smaller
+    // batches, as long as the rest still violates the rule. A removal must never make a valid history invalid, so that
+    // the counterexample is a real violation of the whole history. These removals are safe:
+    // * gets;
+    // * a write together with every get that returned its value;
+    // * a delete together with the gets that may have missed because of it (but not gets that follow a later write).
     //
-    // Where values depend on each other, because there are increments and appends, only gets can go.
+    // If the weaker rule also detects the violation, use the weaker rule: it is faster, and its counterexamples are
+    // easier to read.
+    //
+    // If the history contains increments or appends, values depend on each other, and only gets can be removed.
 
     public static IReadOnlyList<Operation> Find(IReadOnlyList<Operation> operations, Consistency consistency)
     {
@@ -53,7 +56,9 @@ internal static class OffendingWindow
         return Until(operations, ends[bad]);
     }
 
-    /// <summary>The history as it was known at one moment: who had no answer yet did not know the outcome.</summary>
+    /// <summary>
+    /// Returns the history as it was known at one moment. Operations still in flight get an unknown outcome.
+    /// </summary>
     public static Operation[] Until(IReadOnlyList<Operation> operations, long order) =>
         [.. operations
             .Where(operation => operation.Start.Order <= order && (operation.IsWrite || operation.End.Order <= order))

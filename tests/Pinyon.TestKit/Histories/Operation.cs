@@ -4,11 +4,11 @@ namespace Pinyon.TestKit.Histories;
 
 /// <summary>One operation of one client on one key, and its result.</summary>
 /// <remarks>
-/// Every set and every load of a history has a value of its own, so that a get tells which of them it saw.
+/// Every set and every load in a history has a unique value, so the result of a get identifies the write that it saw.
 /// </remarks>
 internal sealed record Operation
 {
-    /// <summary>Who asked, and through which node.</summary>
+    /// <summary>The client, and the node to which the client sent the request.</summary>
     public required string Client { get; init; }
 
     public required OperationKind Kind { get; init; }
@@ -20,36 +20,38 @@ internal sealed record Operation
     public OperationOutcome Outcome { get; init; }
 
     /// <summary>
-    /// What was written or seen; null for a delete, and for a get that saw nothing. Null for an append, whose answer is
-    /// only a <see cref="Length"/>.
+    /// The value that was written or read. Null for a delete, for a miss, and for an append, which returns only a
+    /// <see cref="Length"/>.
     /// </summary>
     public long? Value { get; init; }
 
-    /// <summary>What a get-and-set or a get-and-remove saw before it wrote.</summary>
+    /// <summary>The previous value that a get-and-set or a get-and-remove returned.</summary>
     public long? Before { get; init; }
 
-    /// <summary>What an increment, an append or an expire was asked with.</summary>
+    /// <summary>The argument of an increment, an append or an expire.</summary>
     public long Argument { get; init; }
 
-    /// <summary>How many digits there were after an append.</summary>
+    /// <summary>The number of digits after an append.</summary>
     public int Length { get; init; }
 
-    /// <summary>The version that the write was given, or that came with what was seen; 0 = not told.</summary>
+    /// <summary>The version of the value that was written or read, or 0 if the version is unknown.</summary>
     public ulong Version { get; init; }
 
-    /// <summary>The place in the order until which members disagreed about the key's owner, so that it may take
-    /// effect as late as then; 0 = they did not.</summary>
+    /// <summary>
+    /// The <see cref="Moment.Order"/> until which members disagreed about the key's owner, or 0 if they agreed. The
+    /// operation may take effect as late as this.
+    /// </summary>
     public long DisputedUntil { get; init; }
 
     public bool IsWrite => Kind is not OperationKind.Get;
 
-    /// <summary>What it writes depends on what is there.</summary>
+    /// <summary>Whether the written value depends on the previous value.</summary>
     public bool IsRelative => Kind is OperationKind.Increment or OperationKind.Append;
 
-    /// <summary>Whether it reads and writes in one instant.</summary>
+    /// <summary>Whether the operation reads and writes atomically.</summary>
     public bool IsUpdate => IsRelative || Kind is OperationKind.GetAndSet or OperationKind.GetAndRemove;
 
-    /// <summary>The place in the history's order after which the operation takes no effect any more.</summary>
+    /// <summary>The <see cref="Moment.Order"/> after which the operation can no longer take effect.</summary>
     public long Latest => (Kind, Outcome) switch
     {
         (OperationKind.Load, _) => Math.Max(Start.Order, DisputedUntil),
@@ -58,20 +60,28 @@ internal sealed record Operation
         _ => Math.Max(End.Order, DisputedUntil),
     };
 
-    /// <summary>Whether it certainly took effect: its result says so. What an update or a get saw while members
-    /// disagreed says nothing.</summary>
+    /// <summary>
+    /// Whether the result proves that the operation took effect. The result of an update or a get proves nothing while
+    /// members disagree about the owner.
+    /// </summary>
     public bool IsCertain => Outcome is OperationOutcome.Acknowledged && Kind is not OperationKind.Load
         && (DisputedUntil == 0 || Kind is OperationKind.Set or OperationKind.Delete);
 
-    /// <summary>Whether it was over before another began.</summary>
+    /// <summary>
+    /// Returns whether this operation can no longer take effect when <paramref name="other"/> starts.
+    /// </summary>
     public bool Precedes(Operation other) => Latest < other.Start.Order;
 
-    /// <summary>What a relative operation makes of a value, whatever its answer was.</summary>
+    /// <summary>
+    /// Returns the result of applying this relative operation to a value, ignoring the recorded result.
+    /// </summary>
     public long Applied(long? before) => Kind is OperationKind.Append
         ? ((before ?? 0) * 1000) + Argument
         : (before ?? 0) + Argument;
 
-    /// <summary>Whether a relative operation may have made a value: its answer says so, or there was none.</summary>
+    /// <summary>
+    /// Returns whether this relative operation may have produced a value: the recorded result matches, or is uncertain.
+    /// </summary>
     public bool MayHaveMade(long after) => !IsCertain || (Kind is OperationKind.Append
         ? after.ToString(CultureInfo.InvariantCulture).Length == Length
         : after == Value);

@@ -1,44 +1,44 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>What an operation of a history did to its key.</summary>
+/// <summary>The kind of an operation in a history.</summary>
 internal enum OperationKind
 {
-    /// <summary>Looked: saw a value, or that there was none.</summary>
+    /// <summary>Reads the value, or misses.</summary>
     Get,
 
-    /// <summary>Wrote a value.</summary>
+    /// <summary>Writes a value.</summary>
     Set,
 
-    /// <summary>Made the key absent.</summary>
+    /// <summary>Removes the key.</summary>
     Delete,
 
-    /// <summary>Added <see cref="Operation.Argument"/> to the number in place; none counts as 0.</summary>
+    /// <summary>Adds <see cref="Operation.Argument"/> to the stored number. A missing key counts as 0.</summary>
     Increment,
 
-    /// <summary>Put the three digits of <see cref="Operation.Argument"/> behind those in place.</summary>
+    /// <summary>Appends the three digits of <see cref="Operation.Argument"/> to the stored value.</summary>
     Append,
 
-    /// <summary>Wrote a value, and saw the one before.</summary>
+    /// <summary>Writes a value and returns the previous one.</summary>
     GetAndSet,
 
-    /// <summary>Made the key absent, and saw the value before.</summary>
+    /// <summary>Removes the key and returns the previous value.</summary>
     GetAndRemove,
 
     /// <summary>
-    /// Gave the entry a time to live of <see cref="Operation.Argument"/> milliseconds. It says nothing of the value, so
-    /// the register does not see it: <see cref="ExpiryRule"/> does.
+    /// Sets a time to live of <see cref="Operation.Argument"/> milliseconds. The value is unchanged, so only
+    /// <see cref="ExpiryRule"/> checks this operation.
     /// </summary>
     Expire,
 
     /// <summary>
-    /// A loader's call that brought a value: a write that may be kept or not, and is as old as the call's beginning
-    /// (COHERENCE R3), however long it took.
+    /// A loader call that returned a value. It counts as an optional write at the start of the call, however long the
+    /// call took.
     /// </summary>
     Load,
 
     /// <summary>
-    /// The key's owner changed: from the first member that knew of it to the last. By its outcome the entry was lost
-    /// once in this time, or may have been, or was not.
+    /// A change of the key's owner, from the first member that saw the change to the last. The outcome states whether
+    /// the entry was lost during the change: certainly, possibly, or not at all.
     /// </summary>
     Change,
 }

@@ -3,12 +3,12 @@ namespace Pinyon.TestKit.Histories;
 /// <summary>The result that the client received.</summary>
 internal enum OperationOutcome
 {
-    /// <summary>It was carried out between its start and its end.</summary>
+    /// <summary>The operation took effect between its start and its end.</summary>
     Acknowledged,
 
-    /// <summary>It was not carried out, and never will be.</summary>
+    /// <summary>The operation did not take effect, and never will.</summary>
     Failed,
 
-    /// <summary>It may have been carried out at any time after its start, or will be, or never.</summary>
+    /// <summary>The operation may take effect at any time after its start, or never.</summary>
     Unknown,
 }

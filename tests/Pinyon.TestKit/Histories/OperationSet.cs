@@ -1,6 +1,6 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>Immutable: a set of operations, by their numbers. Equal sets are equal.</summary>
+/// <summary>An immutable set of operation indexes, with value equality.</summary>
 internal readonly struct OperationSet : IEquatable<OperationSet>
 {
     private const int WordBits = 64;

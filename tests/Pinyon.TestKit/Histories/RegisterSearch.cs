@@ -3,29 +3,30 @@ namespace Pinyon.TestKit.Histories;
 /// <summary>Decides whether the operations of one key are a linearizable history of a register.</summary>
 internal sealed class RegisterSearch
 {
-    // Linearizable (Herlihy and Wing 1990): every operation appears to take effect at one instant between its start and
-    // its end. The search tries all orders that real time allows (Wing and Gong 1993): the next operation may be any
-    // that began before the first end of the remaining ones. It remembers which sets of operations it has seen with
-    // which value of the register, and continues from each only once (Lowe 2017).
+    // A history is linearizable (Herlihy and Wing 1990) if every operation appears to take effect at one instant
+    // between its start and its end. The search tries all orders that real time allows (Wing and Gong 1993): the next
+    // operation may be any that started before the earliest end of the remaining ones. The search memoizes each pair of
+    // applied operations and register value, and expands each pair only once (Lowe 2017).
     //
-    // * A get that returned the register's value changes nothing, so taking it as early as possible is right, and only
-    //   writes branch; unless a disputed write that other gets may need would come too late then.
-    // * A write of unknown outcome may take effect at any time after its start, or never. Never is as good as any time
-    //   unless a get that sees it may follow directly; and deletes of unknown outcome are interchangeable, if they
-    //   may come equally late.
-    // * Known versions (R2) grow in the order of the writes, and a value has only one version.
-    // * Where entries may be lost, a get that found nothing is ignored. An entry that one node lost may still be seen
-    //   at another.
-    // * A load is an optional write at the instant at which it began. In a group with a loader absence means nothing,
-    //   so its histories are checked like those that may lose entries.
-    // * An update is a read and a write in one instant. What an increment or an append writes depends on where it
-    //   comes, so a write of unknown outcome is also wanted by each of them that may follow directly. Where entries may
-    //   be lost, an update may find nothing at any time, like a get.
+    // * A get that returned the register's value changes nothing, so it is applied as early as possible, and only
+    //   writes branch. The exception is a get that would exclude a disputed write which other gets may need.
+    // * A write with an unknown outcome may take effect at any time after its start, or never. It is tried only if a
+    //   get that returns its value may follow directly. Deletes with an unknown outcome are interchangeable if they may
+    //   take effect equally late.
+    // * Known versions increase in the order of the writes, and a value has only one version.
+    // * If entries may be lost, a get that missed is ignored. An entry that one node lost may still be read at another.
+    // * A load is an optional write at the instant at which it started. In a group with a loader a miss proves nothing,
+    //   so such histories are checked like those that may lose entries.
+    // * An update is an atomic read and write. The result of an increment or an append depends on its position in the
+    //   order, so a write with an unknown outcome is also tried before each one that may follow directly. If entries
+    //   may be lost, an update may miss at any time, like a get.
     //
-    // Sound and complete for sets of different values that take effect at most once. A write that was applied twice,
-    // because it was sent twice, is reported if another write was seen in between.
+    // The search is sound and complete for sets with unique values that take effect at most once. A write that was
+    // retried and applied twice is reported if another write was observed in between.
 
-    /// <summary>Beyond this number of states a history is undecidable in practice; tests use smaller ones.</summary>
+    /// <summary>
+    /// The number of states after which the search gives up. Tests use histories that need far fewer.
+    /// </summary>
     private const int MaxStates = 2_000_000;
 
     private readonly Operation[] _operations;
@@ -105,12 +106,14 @@ internal sealed class RegisterSearch
         }
     }
 
-    /// <summary>The gets that may be next and returned what the register holds.</summary>
+    /// <summary>Returns the gets that may come next and that returned the register's current value.</summary>
     private IEnumerable<int> GetsOf(RegisterState state) => NextOf(state).Where(next =>
         IsGet(_operations[next]) && _operations[next].Value == state.Value);
 
-    /// <summary>Whether a disputed write, or the loss that a change may be, could no longer follow a get; or a
-    /// load, if the get's value may come again after it.</summary>
+    /// <summary>
+    /// Returns whether applying <paramref name="get"/> now would exclude a later operation: a disputed write, the loss
+    /// of the entry in a change, or a load after which the get's value may be written again.
+    /// </summary>
     private bool ShutsOut(RegisterState state, Operation get) => NextOf(state).Any(next =>
         _operations[next] is { IsWrite: true } or { Kind: OperationKind.Change }
         && _operations[next] is var write
@@ -118,7 +121,9 @@ internal sealed class RegisterSearch
         && (write is { DisputedUntil: > 0 } or { Kind: OperationKind.Change }
             || Array.Exists(_operations, again => again.Value == get.Value && again.DisputedUntil > get.Start.Order)));
 
-    /// <summary>The operations that may be next: no remaining one ended before they began.</summary>
+    /// <summary>
+    /// Returns the operations that may come next: those that started before any remaining operation ended.
+    /// </summary>
     private IEnumerable<int> NextOf(RegisterState state)
     {
         long firstEnd = long.MaxValue;
@@ -150,7 +155,9 @@ internal sealed class RegisterSearch
     private static bool IsTellingBefore(Operation operation) =>
         operation is { IsCertain: true, Kind: OperationKind.Increment };
 
-    /// <summary>What an operation must find, if that is known; 0, which no register holds, if it is not.</summary>
+    /// <summary>
+    /// Returns the value that an operation must find. If that value is unknown, returns 0, which no register holds.
+    /// </summary>
     private static long? WantedBy(Operation operation) => operation switch
     {
         { Kind: OperationKind.Get } => operation.Value,
@@ -161,7 +168,7 @@ internal sealed class RegisterSearch
         _ => 0,
     };
 
-    /// <summary>What the register may hold after a write.</summary>
+    /// <summary>Returns the values that the register may hold after a write.</summary>
     private IEnumerable<long?> ValuesAfter(long? value, Operation write)
     {
         if (write.IsRelative)

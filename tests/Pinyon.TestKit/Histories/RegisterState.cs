@@ -2,9 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>A register after some operations of a history. All other properties follow from these two.</summary>
+/// <summary>
+/// The state of a register after some operations of a history. The other properties are derived from the two
+/// parameters.
+/// </summary>
 /// <param name="Done">The operations that have taken effect.</param>
-/// <param name="Value">What the register holds; null = nothing.</param>
+/// <param name="Value">The value of the register, or null if it is empty.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RegisterState(OperationSet Done, long? Value)
 {

@@ -1,22 +1,24 @@
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>Promise P3 literally: a get never returns a value older than the last acknowledged write.</summary>
+/// <summary>
+/// Checks the read-your-writes guarantee literally: a get never returns a value older than the last acknowledged write.
+/// </summary>
 internal sealed class StaleRule
 {
-    // A get is stale if every write that could have produced its result was superseded before it began:
+    // A get is stale if every write that could have produced its result was superseded before the get started:
     //
-    //   set 1    |----|                        set 1 was over before set 2 began,
-    //   set 2            |----|                and set 2 was over before the get began:
+    //   set 1    |----|                        set 1 ended before set 2 started,
+    //   set 2            |----|                and set 2 ended before the get started:
     //   get → 1                   |----|       1 is stale.
     //
-    // Candidates for its result: the writes of that value which began before the get ended; for "nothing", the deletes
-    // and the beginning of the history. A write is older than another if it ended before the other began, or by their
-    // versions if both are known, from the write's result or from gets that returned its value.
-    // A load counts as ended at the moment it began (R3), and acknowledges nothing.
+    // The candidates for a value are the writes of that value that started before the get ended. The candidates for a
+    // miss are the deletes and the start of the history. A write is older than another if it ended before the other
+    // started, or if its version is lower. A version is known from the write's result or from a get that returned its
+    // value. A load counts as ended at the moment it started, and is never acknowledged.
     //
-    // Sound: what it reports breaks P3, provided that every write takes effect at most once. Not complete: of two
-    // acknowledged writes that overlap and whose versions were never seen, it does not know the newer; and for writes
-    // that were never acknowledged, gets may return the new value and then the old one. RegisterSearch detects these.
+    // The rule is sound: every report is a real violation, provided that each write takes effect at most once. The rule
+    // is not complete. It cannot order two overlapping acknowledged writes whose versions are unknown, and it lets gets
+    // return the value of an unacknowledged write and then the old value. RegisterSearch detects both cases.
 
     private readonly Operation[] _gets;
     private readonly Operation[] _writes;
@@ -51,7 +53,7 @@ internal sealed class StaleRule
         return write != newer && (write.Precedes(newer) || (version != 0 && version < VersionOf(newer)));
     }
 
-    /// <summary>The version of a write if any result contained it; else 0.</summary>
+    /// <summary>Returns the version of a write if any result contained it, and otherwise 0.</summary>
     private ulong VersionOf(Operation write) =>
         write.Value is { } value ? _versions.GetValueOrDefault(value) : write.Version;
 }

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Pinyon.TestKit.Histories;
 
-/// <summary>Draws operations as lines over time, for people.</summary>
+/// <summary>Draws operations as a text diagram over time, for failure messages.</summary>
 internal static class TimeDiagram
 {
     // A column for each start and end, in their order; the figures beside it show the time between them.

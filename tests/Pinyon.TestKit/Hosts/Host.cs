@@ -3,20 +3,21 @@ using System.Net.Sockets;
 
 namespace Pinyon.TestKit.Hosts;
 
-/// <summary>A machine of a <see cref="HostNetwork"/>.</summary>
-/// <param name="network">What its processes see.</param>
-/// <param name="number">From 1.</param>
+/// <summary>A host in a <see cref="HostNetwork"/>.</summary>
+/// <param name="network">The network namespace of the host's processes.</param>
+/// <param name="number">The host's number, starting at 1.</param>
 internal sealed class Host(NetworkNamespace network, int number)
 {
     public int Number => number;
 
-    /// <summary>Where the others reach it.</summary>
+    /// <summary>The IP address at which other hosts reach this host.</summary>
     public string Address => $"10.77.{number}.2";
 
-    /// <summary>The words before a command that is to run on it.</summary>
+    /// <summary>The command-line prefix that runs a command on this host.</summary>
     public IReadOnlyList<string> Prefix { get; } = ["nsenter", $"--net={network.Path}", "--"];
 
-    /// <summary>Connects to a port of its loopback address, as a client on this machine does: no cut concerns it.
+    /// <summary>
+    /// Connects to a port on the host's loopback address, like a local client. Cut links do not affect the connection.
     /// </summary>
     public async ValueTask<Stream> ConnectAsync(int port, CancellationToken cancellationToken)
     {

@@ -3,14 +3,14 @@ using System.Diagnostics;
 
 namespace Pinyon.TestKit.Hosts;
 
-/// <summary>Machines whose network can be cut: network namespaces around a router.</summary>
+/// <summary>Hosts whose links can be cut, implemented as network namespaces around a router.</summary>
 /// <remarks>
 /// <code>
-///   host 1  10.77.1.2 ──┐            a cut is a rule of the router, which drops what comes from one host
-///   host 2  10.77.2.2 ──┤ router     for another one. The sender learns nothing: no reset, no "unreachable"
+///   host 1  10.77.1.2 ──┐            A cut is a routing rule that drops packets from one host to another.
+///   host 2  10.77.2.2 ──┤ router     The sender receives no reset and no "unreachable" message.
 ///   host 3  10.77.3.2 ──┘
 /// </code>
-/// The machine's own network is not touched.
+/// The machine's own network is not modified.
 /// </remarks>
 internal sealed class HostNetwork : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class HostNetwork : IDisposable
 
     public IReadOnlyList<Host> Hosts => _hosts;
 
-    /// <summary>Makes them, or skips the test with the reason if this machine does not allow it.</summary>
+    /// <summary>Creates the hosts, or skips the test if this machine does not allow network namespaces.</summary>
     public static HostNetwork Create(int hosts)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Network namespaces need Linux.");
@@ -48,13 +48,13 @@ internal sealed class HostNetwork : IDisposable
         }
     }
 
-    /// <summary>Drops what one host sends to another one, from now on and without notice.</summary>
+    /// <summary>Silently drops all packets from one host to another.</summary>
     public void Cut(Host from, Host to)
     {
         if (_cuts.Add((from, to))) Configure(_router, $"ip rule add {RuleOf(from, to)}");
     }
 
-    /// <summary>Cuts all connections between these hosts and the others, both ways.</summary>
+    /// <summary>Cuts the links between the given hosts and all others, in both directions.</summary>
     public void CutOff(params IReadOnlyCollection<Host> side)
     {
         foreach (Host here in side)
@@ -67,7 +67,7 @@ internal sealed class HostNetwork : IDisposable
         }
     }
 
-    /// <summary>Ends all cuts.</summary>
+    /// <summary>Restores all links.</summary>
     public void Heal()
     {
         foreach ((Host from, Host to) in _cuts) Configure(_router, $"ip rule del {RuleOf(from, to)}");

@@ -3,15 +3,18 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Pinyon.TestKit.Hosts;
 
-/// <summary>A network of its own: interfaces, addresses, routes and ports.</summary>
-/// <remarks>It ends with the last handle and process that use it, so a killed test leaves nothing behind.</remarks>
+/// <summary>A Linux network namespace, with its own interfaces, addresses, routes and ports.</summary>
+/// <remarks>
+/// The kernel removes the namespace with its last handle and process, so a killed test leaks nothing.
+/// </remarks>
 internal sealed partial class NetworkNamespace : IDisposable
 {
     private const int NewNetwork = 0x4000_0000;
 
     private readonly SafeFileHandle _handle;
 
-    /// <exception cref="UnauthorizedAccessException">This process may not make one.</exception>
+    /// <summary>Creates a network namespace.</summary>
+    /// <exception cref="UnauthorizedAccessException">This process may not create network namespaces.</exception>
     public NetworkNamespace() => _handle = OnNewThread(() =>
     {
         if (Unshare(NewNetwork) != 0)
@@ -22,10 +25,13 @@ internal sealed partial class NetworkNamespace : IDisposable
         return File.OpenHandle("/proc/thread-self/ns/net");
     });
 
-    /// <summary>What <c>ip</c> and <c>nsenter</c> call it.</summary>
+    /// <summary>The path that identifies the namespace to <c>ip</c> and <c>nsenter</c>.</summary>
     public string Path => $"/proc/{Environment.ProcessId}/fd/{_handle.DangerousGetHandle()}";
 
-    /// <summary>Runs something in this network. What it opens stays there, wherever it is used later.</summary>
+    /// <summary>
+    /// Runs a function in this namespace. Sockets that the function opens stay in the namespace, whichever thread uses
+    /// them later.
+    /// </summary>
     public T Run<T>(Func<T> work) => OnNewThread(() =>
     {
         SetNamespace(_handle, NewNetwork).ShouldBe(0);
@@ -34,7 +40,7 @@ internal sealed partial class NetworkNamespace : IDisposable
 
     public void Dispose() => _handle.Dispose();
 
-    // A thread has a network, and takes it along when it ends.
+    // A network namespace is a property of a thread, so use a temporary thread to leave other threads unaffected.
     private static T OnNewThread<T>(Func<T> work)
     {
         var result = new TaskCompletionSource<T>();

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>The messages of one direction of a bulk call, through the marshallers of the real ones.</summary>
+/// <summary>The messages of one direction of a bulk call, serialized with the production marshallers.</summary>
 internal sealed class BulkMessages<T>(Way<BulkPart> way, Marshaller<T> marshaller)
     : IAsyncStreamReader<T>, IClientStreamWriter<T>, IServerStreamWriter<T>
     where T : class

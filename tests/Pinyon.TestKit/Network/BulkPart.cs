@@ -2,10 +2,10 @@ using Grpc.Core;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>What a bulk call sends: a message, or behind the last one its end.</summary>
-/// <param name="Message">The message, as on the wire.</param>
-/// <param name="IsLast">No more messages follow.</param>
-/// <param name="Fault">With the last part: how the call failed; null = it did not.</param>
+/// <summary>One part of a bulk call: a message, or the marker that follows the last message.</summary>
+/// <param name="Message">The serialized message.</param>
+/// <param name="IsLast">Whether no more messages follow.</param>
+/// <param name="Fault">In the last part, the error of the call, or null if the call succeeded.</param>
 internal sealed record BulkPart(byte[] Message, bool IsLast = false, RpcException? Fault = null)
 {
     public static BulkPart Last { get; } = new([], IsLast: true);

@@ -1,15 +1,15 @@
 namespace Pinyon.TestKit.Network;
 
-/// <summary>One direction of a connection, whatever it carries.</summary>
+/// <summary>One direction of a simulated connection, independent of its message type.</summary>
 internal interface IWay
 {
-    /// <summary>Whether anything arrives now; what does not, waits.</summary>
+    /// <summary>Whether messages are delivered now. While false, messages are held back.</summary>
     bool IsOpen { get; set; }
 
-    /// <summary>Whether its receiver has taken everything, or it was broken.</summary>
+    /// <summary>Whether the receiver has read everything, or the channel is broken.</summary>
     bool IsOver { get; }
 
-    /// <summary>Loses what is under way, and all that is sent from now on.</summary>
-    /// <param name="fault">Why, if that is known.</param>
+    /// <summary>Drops the messages in flight and all messages that are sent later.</summary>
+    /// <param name="fault">The cause, if known.</param>
     void Break(Exception? fault = null);
 }

@@ -1,13 +1,13 @@
 namespace Pinyon.TestKit.Network;
 
-/// <summary>One end of a connection in memory. What is written arrives at the other end after a latency.</summary>
-/// <param name="arriving">What comes from the other end.</param>
-/// <param name="leaving">What goes there.</param>
+/// <summary>One end of an in-memory connection. Written bytes arrive at the other end after a latency.</summary>
+/// <param name="arriving">The channel from the other end.</param>
+/// <param name="leaving">The channel to the other end.</param>
 internal sealed class InMemoryConnection(Way<byte[]> arriving, Way<byte[]> leaving) : Stream
 {
     private ReadOnlyMemory<byte> _here;
 
-    /// <summary>Whether the network holds back what is written at this end.</summary>
+    /// <summary>Whether the network holds back the bytes that are written at this end.</summary>
     public bool IsCut
     {
         get => !leaving.IsOpen;
@@ -28,14 +28,14 @@ internal sealed class InMemoryConnection(Way<byte[]> arriving, Way<byte[]> leavi
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Makes both ends.</summary>
+    /// <summary>Creates both ends of a connection.</summary>
     public static (InMemoryConnection One, InMemoryConnection Other) Make(TimeProvider time, TimeSpan latency)
     {
         var (there, back) = (new Way<byte[]>(time, () => latency), new Way<byte[]>(time, () => latency));
         return (new InMemoryConnection(back, there), new InMemoryConnection(there, back));
     }
 
-    /// <summary>Waits for bytes; 0: the connection was closed at one of its ends.</summary>
+    /// <summary>Waits for bytes. Returns 0 if either end closed the connection.</summary>
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         if (_here.IsEmpty)

@@ -3,13 +3,17 @@ using Pinyon.Peering.Connections.Serving;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>Carries the two sides of a lane without threads, so that it runs in virtual time.</summary>
+/// <summary>
+/// Drives both sides of a peer connection without threads, so that the connection runs in virtual time.
+/// </summary>
 internal static class InMemoryLane
 {
-    /// <summary>Opens the client side and reads until the lane ends.</summary>
-    /// <param name="lane">The lane.</param>
-    /// <param name="stream">Its connection.</param>
-    /// <param name="whenRunning">Awaited before received bytes are seen: the process is not frozen.</param>
+    /// <summary>Opens the client side and reads until the connection closes.</summary>
+    /// <param name="lane">The client side of the peer connection.</param>
+    /// <param name="stream">The underlying stream.</param>
+    /// <param name="whenRunning">
+    /// Awaited before received bytes are processed. Completes when the process is not frozen.
+    /// </param>
     public static async Task CarryAsync(ClientConnection lane, Stream stream, Func<Task>? whenRunning = null)
     {
         lane.Open(stream);
@@ -21,7 +25,7 @@ internal static class InMemoryLane
         }
     }
 
-    /// <summary>Serves until the lane ends.</summary>
+    /// <summary>Runs the server side until the connection closes.</summary>
     public static async Task ServeAsync(PeerPortContext port, Stream stream)
     {
         using var lane = new ServerConnection(port, stream);

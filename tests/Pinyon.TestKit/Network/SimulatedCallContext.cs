@@ -2,9 +2,9 @@ using Grpc.Core;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>What a service sees of a simulated call.</summary>
+/// <summary>The server-side context of a simulated bulk call.</summary>
 /// <param name="call">The client's options.</param>
-/// <param name="leaving">Cancelled when the client has left, or the connection broke.</param>
+/// <param name="leaving">Cancelled when the client cancels the call or the connection breaks.</param>
 internal sealed class SimulatedCallContext(CallOptions call, CancellationToken leaving) : ServerCallContext
 {
     protected override string MethodCore => "";

@@ -58,7 +58,9 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
 
     private static BulkMessages<Chunk> Chunks(Way<BulkPart> way) => new(way, Chunk.Marshaller);
 
-    /// <summary>The client is done with a call: the service learns of it behind what was sent.</summary>
+    /// <summary>
+    /// Ends a call at the client. The service sees the end after the messages that were already sent.
+    /// </summary>
     private static void End(Way<BulkPart> there, Way<BulkPart> back)
     {
         there.End();

@@ -10,19 +10,22 @@ using Pinyon.Testing.InProcess;
 namespace Pinyon.TestKit.Network;
 
 /// <summary>
-/// A network in memory and in virtual time, over which nodes talk by the real protocols: short messages by lane, long
-/// ones in bulk.
+/// An in-memory network in virtual time, over which nodes use the real protocols: peer connections for small messages
+/// and bulk calls for large ones.
 /// </summary>
 /// <remarks>
-/// Each direction of a connection delivers in order, as TCP does, and connections overtake each other. A way that is
-/// cut delivers later what was sent, unless the connection is given up before. Instead of HTTP/2, each bulk call has a
-/// connection of its own.
+/// Each direction of a connection delivers in order, like TCP, but different connections may overtake each other. A cut
+/// link delays messages until it is restored, unless the connection times out first. Each bulk call has its own
+/// connection instead of an HTTP/2 stream.
 /// </remarks>
-/// <param name="time">The time of the world.</param>
-/// <param name="latency">How long the next part of a connection travels.</param>
+/// <param name="time">The clock of the simulation.</param>
+/// <param name="latency">Returns the latency of the next message part.</param>
 internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency) : ISimulatedNetwork
 {
-    /// <summary>As with HTTP/2: pinged after a second without a sign, and given up after another.</summary>
+    /// <summary>
+    /// The silence after which a bulk connection is closed. HTTP/2 pings after one second and closes the connection
+    /// after another.
+    /// </summary>
     private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<HostPort, Port> _ports = [];
@@ -30,13 +33,14 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
     private readonly List<(HostPort From, HostPort To, IWay Way)> _ways = [];
 
-    /// <summary>How many parts of messages were sent.</summary>
+    /// <summary>The number of message parts that were sent.</summary>
     public long Sent { get; private set; }
 
     public IPeerTransport CreateTransport(Member member, TimeProvider processTime)
     {
         StopMember(member);
-        var options = new PeeringOptions   // room for all messages: a wait for the budget ends on the thread pool
+        // the budget fits all messages, because a wait for it would resume on the thread pool
+        var options = new PeeringOptions
         {
             TimeProvider = processTime,
             GrpcTime = time,
@@ -73,9 +77,9 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void BreakConnections(Member first, Member other) => BreakAll((from, to) =>
         (from == first.Address && to == other.Address) || (from == other.Address && to == first.Address));
 
-    /// <summary>Connects to the lanes of a member.</summary>
-    /// <exception cref="SocketException">Nothing listens there.</exception>
-    /// <exception cref="TimeoutException">No answer came in time.</exception>
+    /// <summary>Opens a peer connection to a member.</summary>
+    /// <exception cref="SocketException">Nothing listens at the member's address.</exception>
+    /// <exception cref="TimeoutException">The member did not respond in time.</exception>
     public async Task<Stream> ConnectAsync(Member from, Member to, PeeringOptions options)
     {
         Port port = await ReachAsync(from, to, options);
@@ -84,8 +88,8 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         return new InMemoryConnection(back, there);
     }
 
-    /// <summary>Begins a bulk call, and has the member serve it when it is reached.</summary>
-    /// <returns>The ways of its messages.</returns>
+    /// <summary>Starts a bulk call, which the member serves once it is reached.</summary>
+    /// <returns>The channels for requests and replies.</returns>
     public (Way<BulkPart> There, Way<BulkPart> Back) Call(
         Member from, Member to, PeeringOptions options, Func<BulkService, Way<BulkPart>, Way<BulkPart>, Task> serve)
     {
@@ -123,7 +127,8 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
             : throw new SocketException((int)SocketError.ConnectionRefused);
     }
 
-    private InProcessLinkState LinkBetween(Member from, Member to) => _links.GetValueOrDefault((from.Address, to.Address));
+    private InProcessLinkState LinkBetween(Member from, Member to) =>
+        _links.GetValueOrDefault((from.Address, to.Address));
 
     private (Way<T> There, Way<T> Back) Open<T>(Member from, Member to)
     {
@@ -144,7 +149,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         return latency();
     }
 
-    /// <summary>Breaks a call's connection when nothing can pass for too long.</summary>
+    /// <summary>Breaks a call's connection when its link stays cut for too long.</summary>
     private async Task WatchAsync(Way<BulkPart> there, Way<BulkPart> back)
     {
         for (TimeSpan silent = default; !back.IsOver && silent < LongestSilence;)
@@ -166,6 +171,6 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         }
     }
 
-    /// <summary>Where a process answers.</summary>
+    /// <summary>The peer port of a process.</summary>
     private sealed record Port(PeerPortContext Lanes, BulkService Bulk);
 }

@@ -6,8 +6,10 @@ using Pinyon.Peering.Connections;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>How one process reaches the others over a <see cref="SimulatedNetwork"/>: as by <c>PeerTransport</c>, but
-/// without threads.</summary>
+/// <summary>
+/// Connects one process to the others over a <see cref="SimulatedNetwork"/>, like <c>PeerTransport</c> but without
+/// threads.
+/// </summary>
 internal sealed class SimulatedTransport(
     SimulatedNetwork network, Member self, PeeringOptions options, MessageBudgets budgets) : IPeerTransport
 {

@@ -3,10 +3,12 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.TestKit.Network;
 
-/// <summary>One direction of a connection in memory: what is sent arrives later, in the same order.</summary>
-/// <remarks>Not thread-safe: for code that runs on one thread, as under <see cref="VirtualTimeContext"/>.</remarks>
-/// <param name="time">The clock of the latency.</param>
-/// <param name="latency">How long the next part travels; one that would overtake another arrives with it.</param>
+/// <summary>One direction of an in-memory connection. Messages arrive in order, after a latency.</summary>
+/// <remarks>Not thread-safe. Use it from one thread, for example under <see cref="VirtualTimeContext"/>.</remarks>
+/// <param name="time">The clock that measures the latency.</param>
+/// <param name="latency">
+/// Returns the latency of the next part. A part that would overtake another arrives together with it.
+/// </param>
 internal sealed class Way<T>(TimeProvider time, Func<TimeSpan> latency) : IWay
 {
     private readonly long _began = time.GetTimestamp();
@@ -31,15 +33,15 @@ internal sealed class Way<T>(TimeProvider time, Func<TimeSpan> latency) : IWay
 
     public bool IsOver => _hasEnded && _arrived.Count == 0;
 
-    /// <summary>Called when the end arrives.</summary>
+    /// <summary>Called when the end of the stream arrives.</summary>
     public Action? Ended { get; set; }
 
     public void Send(T part) => Send(part, isEnd: false);
 
-    /// <summary>Closes this direction behind everything that was sent.</summary>
+    /// <summary>Closes the channel after the parts that were already sent.</summary>
     public void End() => Send(default!, isEnd: true);
 
-    /// <summary>Why it was broken, if that is known.</summary>
+    /// <summary>The reason why the channel was broken, if known.</summary>
     public Exception? Fault { get; private set; }
 
     public void Break(Exception? fault = null)
@@ -52,7 +54,7 @@ internal sealed class Way<T>(TimeProvider time, Func<TimeSpan> latency) : IWay
     }
 
     /// <summary>Waits for the next part.</summary>
-    /// <returns>False: none comes any more.</returns>
+    /// <returns>False if no more parts will arrive.</returns>
     public async ValueTask<bool> WaitAsync(CancellationToken cancellationToken = default)
     {
         while (_arrived.Count == 0 && !_hasEnded)

@@ -5,7 +5,7 @@ using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>A cluster of nodes in processes of their own.</summary>
+/// <summary>A cluster whose nodes run as separate processes.</summary>
 internal sealed class LocalCluster : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
@@ -22,11 +22,11 @@ internal sealed class LocalCluster : IAsyncDisposable
 
     public static Task<LocalCluster> StartAsync(params IEnumerable<string> flags) => StartAsync(3, flags);
 
-    /// <summary>Nodes that are not started yet.</summary>
+    /// <summary>Creates a cluster whose nodes have free ports and are not started yet.</summary>
     public static LocalCluster WithFreePorts(int count) =>
         new([.. Enumerable.Range(1, count).Select(i => ServerNode.WithFreePorts($"node{i}"))]);
 
-    /// <summary>A node on each host, not started yet.</summary>
+    /// <summary>Creates a cluster with one node on each host. The nodes are not started yet.</summary>
     public static LocalCluster On(HostNetwork network) =>
         new([.. network.Hosts.Select(host =>
             new ServerNode($"node{host.Number}", Ports.Next(), Ports.Next(), host.Address) { Host = host })]);
@@ -38,7 +38,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         return cluster;
     }
 
-    /// <summary>Three nodes that take their members from a file, in which all three are.</summary>
+    /// <summary>Starts three nodes that read their member list from a file.</summary>
     public static async Task<LocalCluster> StartWithFileAsync(string file)
     {
         var cluster = new LocalCluster([.. new[] { "node1", "node2", "node3" }.Select(ServerNode.WithFreePorts)]);
@@ -47,7 +47,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         return cluster;
     }
 
-    /// <summary>Waits until a node sees so many members.</summary>
+    /// <summary>Waits until a node sees the given number of members.</summary>
     public Task SeesAsync(ServerNode node, int members) => UntilAsync(node, $"see {members} members", async () =>
     {
         var health = new Uri(node.Http, "healthz");
@@ -55,8 +55,8 @@ internal sealed class LocalCluster : IAsyncDisposable
         return text.Contains($"\"members\":{members}");
     });
 
-    /// <summary>Waits until every slot is where all members want it.</summary>
-    /// <param name="nodes">The members; null: all.</param>
+    /// <summary>Waits until all slot migrations have completed.</summary>
+    /// <param name="nodes">The members to check, or null for all.</param>
     public async Task SettledAsync(IEnumerable<ServerNode>? nodes = null)
     {
         foreach (ServerNode node in nodes ?? Nodes)
@@ -65,7 +65,9 @@ internal sealed class LocalCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until no node stands in for another one that started later, and all slots are in place.</summary>
+    /// <summary>
+    /// Waits until no node serves as fallback for a node that started later, and all slot migrations have completed.
+    /// </summary>
     public async Task ConnectedAsync()
     {
         foreach (ServerNode node in Nodes)
@@ -77,7 +79,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         await SettledAsync();
     }
 
-    /// <summary>The fingerprint of a node's slot table.</summary>
+    /// <summary>Returns the ring checksum of a node.</summary>
     public async Task<string> RingAsync(ServerNode node)
     {
         HttpResponseMessage answer = await GetAsync(node, "healthz");
@@ -94,7 +96,7 @@ internal sealed class LocalCluster : IAsyncDisposable
     public Task<HttpResponseMessage> PostAsync(ServerNode node, byte[] body) =>
         _client.PostAsync(node.Http, new ByteArrayContent(body), TestContext.Current.CancellationToken);
 
-    /// <summary>Asks a node to hand its entries over and end.</summary>
+    /// <summary>Requests that a node migrates its entries and exits.</summary>
     public Task<HttpResponseMessage> LeaveAsync(ServerNode node) =>
         _client.PostAsync(new Uri(node.Http, "leavez"), content: null, TestContext.Current.CancellationToken);
 
@@ -108,7 +110,9 @@ internal sealed class LocalCluster : IAsyncDisposable
         return clients.Deserialize<ClientCounts>(JsonSerializerOptions.Web);
     }
 
-    /// <summary>The number of the node that has a key: the one with an entry less after its removal.</summary>
+    /// <summary>
+    /// Returns the index of the node that stores a key. Removes the key to see which node's entry count drops.
+    /// </summary>
     public async Task<int> HolderAsync(string key)
     {
         for (int i = 0; i < Nodes.Count; i++)
@@ -157,7 +161,9 @@ internal sealed class LocalCluster : IAsyncDisposable
         return JsonSerializer.Deserialize<JsonElement>(text);
     }
 
-    /// <summary>The end of every test of bad input: a valid request to every node is answered.</summary>
+    /// <summary>
+    /// Asserts that every node still responds to a valid request. Tests of invalid input end with this check.
+    /// </summary>
     public async Task ShouldAnswerAsync()
     {
         foreach (ServerNode node in Nodes)

@@ -1,9 +1,9 @@
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>Connects HTTP clients to nodes, also to those on hosts of their own.</summary>
+/// <summary>Connects HTTP clients to nodes, including nodes in network namespaces.</summary>
 internal static class NodeConnections
 {
-    /// <summary>For a client of these nodes. Each connection begins on its node's host.</summary>
+    /// <summary>Creates an HTTP handler for these nodes. Each connection is opened on its node's host.</summary>
     public static SocketsHttpHandler To(IReadOnlyCollection<ServerNode> nodes)
     {
         var hosts = nodes.Where(node => node.Host is not null).ToDictionary(node => node.HttpPort, node => node.Host!);

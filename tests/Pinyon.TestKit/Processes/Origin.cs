@@ -21,7 +21,7 @@ internal sealed class Origin : IAsyncDisposable
         _serving = ServeAsync();
     }
 
-    /// <summary>With a slash at its end.</summary>
+    /// <summary>The base URL, with a trailing slash.</summary>
     public string Address { get; }
 
     /// <summary>Completes when the first request has arrived.</summary>
@@ -30,7 +30,7 @@ internal sealed class Origin : IAsyncDisposable
     /// <summary>The number of requests for a path.</summary>
     public int CountOf(string path) => _asked.GetValueOrDefault(path);
 
-    /// <summary>Releases all answers, which are held until then.</summary>
+    /// <summary>Releases all responses, which are held until this call.</summary>
     public void Answer() => _mayAnswer.TrySetResult();
 
     public async ValueTask DisposeAsync()

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>Free ports, below those that the system gives to outgoing connections.</summary>
+/// <summary>Finds free ports below the system's ephemeral port range.</summary>
 internal static class Ports
 {
     private const int First = 20_000;
@@ -23,7 +23,7 @@ internal static class Ports
         }
     }
 
-    /// <summary>Whether a process can listen there now.</summary>
+    /// <summary>Returns whether a process can listen on the port now.</summary>
     public static bool IsFree(int port)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

@@ -3,7 +3,9 @@ using System.Diagnostics;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>A process started by a test: its output lines, its exit code, and its guaranteed end.</summary>
+/// <summary>
+/// A process that a test started. Records the output and the exit code, and kills the process on disposal.
+/// </summary>
 internal sealed class RunningProcess : IAsyncDisposable
 {
     private readonly Process _process;
@@ -17,7 +19,7 @@ internal sealed class RunningProcess : IAsyncDisposable
         _process.ErrorDataReceived += (_, line) => Add(line.Data);
     }
 
-    /// <summary>How long a test waits for a line or for the end.</summary>
+    /// <summary>How long a test waits for an output line or for the process to exit.</summary>
     public TimeSpan Patience { get; set; } = TimeSpan.FromSeconds(60);
 
     public int Id => _process.Id;
@@ -56,14 +58,14 @@ internal sealed class RunningProcess : IAsyncDisposable
 
             if (_process.HasExited && _arrived.CurrentCount == 0)
             {
-                throw new InvalidOperationException($"It ended without saying '{text}':\n{Output}");
+                throw new InvalidOperationException($"The process exited without printing '{text}':\n{Output}");
             }
 
             await _arrived.WaitAsync(TimeSpan.FromSeconds(1), limit.Token);
         }
     }
 
-    /// <summary>Waits for its end and returns the exit code.</summary>
+    /// <summary>Waits for the process to exit and returns the exit code.</summary>
     public async Task<int> ExitAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -2,19 +2,19 @@ using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>A node in a process of its own.</summary>
+/// <summary>A node that runs as a separate process.</summary>
 internal sealed class ServerNode(string name, int httpPort, int peerPort, string address = "127.0.0.1")
     : IAsyncDisposable
 {
     private RunningProcess? _process;
 
-    /// <summary>How many files and sockets it may have open; null: as many as this process.</summary>
+    /// <summary>The node's file descriptor limit, or null to inherit the limit of this process.</summary>
     public int? MaxDescriptors { get; init; }
 
-    /// <summary>Where it runs; null: on this machine.</summary>
+    /// <summary>The host on which the node runs, or null for this machine's own network.</summary>
     public Host? Host { get; init; }
 
-    /// <summary>Additions to its environment, as <c>NAME=VALUE</c>.</summary>
+    /// <summary>Additional environment variables, as <c>NAME=VALUE</c>.</summary>
     public string[] Variables { get; set; } = [];
 
     public string Name => name;
@@ -25,18 +25,20 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
 
     public Uri Http { get; } = new($"http://127.0.0.1:{httpPort}/");
 
-    /// <summary>Where other members reach it.</summary>
+    /// <summary>The address at which other members reach the node.</summary>
     public string Peer => $"{address}:{peerPort}";
 
-    /// <summary>Its entry in a static list.</summary>
+    /// <summary>The node's entry in a static member list.</summary>
     public string Entry => $"{name}={Peer}";
 
     public bool IsStarted => _process is not null;
 
     public RunningProcess Process => _process ?? throw new InvalidOperationException("Not started.");
 
-    /// <summary>What starts a node: the program that the build put beside this test, or the one that PINYON_PROGRAM
-    /// names. That is how <c>./test.sh all</c> tests the native executable.</summary>
+    /// <summary>
+    /// The command that starts a node: the program that the build copied next to the tests, or the one in
+    /// PINYON_PROGRAM. <c>./test.sh all</c> uses that variable to test the native executable.
+    /// </summary>
     public static IReadOnlyList<string> Command { get; } =
         Environment.GetEnvironmentVariable("PINYON_PROGRAM") is { Length: > 0 } program
             ? [program]
@@ -50,7 +52,7 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     public Task StartAsync(IEnumerable<ServerNode> members, params IEnumerable<string> flags) =>
         StartAsync(["--static", string.Join(',', members.Select(member => member.Entry)), .. flags]);
 
-    /// <summary>Starts it with members that the flags name.</summary>
+    /// <summary>Starts the node with flags that specify its members.</summary>
     public async Task StartAsync(params IEnumerable<string> flags)
     {
         string[] limit = MaxDescriptors is { } most ? ["sh", "-c", $"ulimit -n {most} && exec \"$@\"", "sh"] : [];

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>Signals to a process.</summary>
+/// <summary>Sends POSIX signals to a process.</summary>
 internal static partial class Signals
 {
     private const int Interrupt = 2;
@@ -11,7 +11,7 @@ internal static partial class Signals
     private const int Continue = 18;
     private const int Stop = 19;
 
-    /// <summary>What Ctrl-C sends.</summary>
+    /// <summary>Sends SIGINT, like Ctrl-C.</summary>
     public static void SendInterrupt(int pid) => Send(pid, Interrupt);
 
     public static void SendKill(int pid) => Send(pid, Kill);

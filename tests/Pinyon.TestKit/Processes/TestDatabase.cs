@@ -56,7 +56,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
             --init-file=$PWD/init.sql --ssl-cert=$PWD/cert --ssl-key=$PWD/key --max-allowed-packet=1G
         """;
 
-    /// <summary>Starts it unless it runs; skips the test if it is not installed.</summary>
+    /// <summary>Starts the database unless it is running. Skips the test if the database is not installed.</summary>
     public async Task StartAsync()
     {
         if (_process is not null) return;
@@ -82,7 +82,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
     {
         if (kind == "postgres" && _process is { HasExited: false })
         {
-            Signals.SendInterrupt(_process.Id);   // so that it ends its children and frees its shared memory
+            Signals.SendInterrupt(_process.Id); // so that the server stops its children and frees its shared memory
             await _process.ExitAsync(CancellationToken.None);
         }
 

@@ -6,8 +6,10 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>Changes of view in which something throws: before publishing nothing remains, after it nothing is left
-/// out.</summary>
+/// <summary>
+/// Tests view changes that throw. A failure before publishing leaves nothing behind, and a failure after publishing
+/// skips no step.
+/// </summary>
 public sealed class BrokenChangeTests
 {
     [Fact]
@@ -29,8 +31,10 @@ public sealed class BrokenChangeTests
 
         await world.SetAsync(PublisherWorld.MembersOf("abcde"));
         world.Views.Current.FindLink("b")!.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
-        await world.Views.UpdateSlotStatesAsync(view => view.States.With(view.States.GetSlots(SlotState.Serving), SlotState.Migrated));
-        world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now).ShouldNotBe(7ul, "slots moved away");
+        await world.Views.UpdateSlotStatesAsync(
+            view => view.States.With(view.States.GetSlots(SlotState.Serving), SlotState.Migrated));
+        world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now)
+            .ShouldNotBe(7ul, "slots moved away");
     });
 
     [Fact]
@@ -100,7 +104,7 @@ public sealed class BrokenChangeTests
             world.Source.IgnoresItsToken = true;
             world.Source.ThrowsNext = true;
             world.List.Set(PublisherWorld.MembersOf("abc"));
-            await world.PassAsync(TimeSpan.FromSeconds(2));   // watched anew, without the token
+            await world.PassAsync(TimeSpan.FromSeconds(2)); // the provider is watched again, and ignores the token
             world.Source.Watches.ShouldBe(2);
 
             await world.Views.DisposeAsync();
@@ -130,13 +134,13 @@ public sealed class BrokenChangeTests
                 TimeProvider = time,
                 LoggerFactory = log,
             });
-            await Task.Delay(TimeSpan.FromSeconds(2), time);   // the source has failed, which is logged
+            await Task.Delay(TimeSpan.FromSeconds(2), time); // the provider's failure is logged
             CacheKey key = TestCluster.KeysOf(node, "b").First();
 
             IReadOnlyList<BatchGetResult> found = await node.GetGroup("default").GetManyAsync([key]);
             found[0].Error.ShouldBeNull("what the logger threw about b is no answer");
             list.Set(PublisherWorld.MembersOf("ad"));
-            await Task.Delay(TimeSpan.FromSeconds(2), time);   // a look at what went wrong, which is logged
+            await Task.Delay(TimeSpan.FromSeconds(2), time); // the periodic health check logs its findings
 
             node.Members.Select(member => member.Name).ShouldBe(["a", "d"]);
             node.Views.IsChanging.ShouldBeFalse();

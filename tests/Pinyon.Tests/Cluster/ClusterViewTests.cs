@@ -17,10 +17,12 @@ public sealed class ClusterViewTests
 
         view.AssignedSlots.Slots().ShouldBe(SlotSet.All.Where(view.IsAssignedOwner).Slots());
         view.ServedSlots.Slots().ShouldBe(SlotSet.All.Where(view.IsServing).Slots());
-        view.GetStoredSlots(replicas).Slots().ShouldBe(SlotSet.All.Where(slot => view.StoresSlot(slot, replicas)).Slots());
+        view.GetStoredSlots(replicas).Slots()
+            .ShouldBe(SlotSet.All.Where(slot => view.StoresSlot(slot, replicas)).Slots());
         foreach (MemberLink link in view.Links)
         {
-            view.GetSlotsAssignedTo(link).Slots().ShouldBe(SlotSet.All.Where(slot => view.GetOwnerLink(slot) == link).Slots());
+            view.GetSlotsAssignedTo(link).Slots()
+                .ShouldBe(SlotSet.All.Where(slot => view.GetOwnerLink(slot) == link).Slots());
             view.GetSlotsReplicatedTo(link, replicas).Slots()
                 .ShouldBe(SlotSet.All.Where(slot => view.GetReplicaLinks(slot, replicas).Contains(link)).Slots());
         }

@@ -4,7 +4,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>R4, the owner's side of a lease: a table of moments.</summary>
+/// <summary>Tests the owner's side of a read lease, with explicit times.</summary>
 public sealed class GrantedLeaseTests
 {
     private readonly GrantedLease _lease = new("b", index: 0);
@@ -18,7 +18,7 @@ public sealed class GrantedLeaseTests
     }
 
     [Theory]
-    [InlineData(6001, false)]   // the lease is over a second after answering, rounded up
+    [InlineData(6001, false)] // the lease expires a second after the reply, rounded up
     [InlineData(15_999, false)]
     [InlineData(16_001, true)]
     public void Ask_AfterALeaseRanOut_IsBarredForTenSeconds(long now, bool isGranted)
@@ -51,7 +51,7 @@ public sealed class GrantedLeaseTests
 
         _lease.GrantOrRenew(now: 5500, newNumber: 8).ShouldBe(default);
         _lease.GetGrantableNumber(5500).ShouldBe(0ul);
-        _lease.IsActive(6000).ShouldBeTrue("its holder may still answer from copies");
+        _lease.IsActive(6000).ShouldBeTrue("the lease holder may still serve from its near cache");
         _lease.GrantOrRenew(now: 7000, newNumber: 8).ShouldBe(default, "barred");
         _lease.GrantOrRenew(now: 17_000, newNumber: 8).ShouldBe(new ReadLeaseGrant(8, 1000));
     }

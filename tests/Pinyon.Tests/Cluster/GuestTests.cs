@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>Members of weight 0, here with a capital letter: they own nothing and have hot copies.</summary>
+/// <summary>Tests lite members, written here with a capital letter. They own no slots but have a near cache.</summary>
 public sealed class GuestTests
 {
     [Fact]
@@ -17,7 +17,7 @@ public sealed class GuestTests
             int calls = Gets(cluster, "a");
 
             (await cluster.GetAsync('C', key)).ShouldBe("one");
-            Gets(cluster, "a").ShouldBe(calls, "it has a copy");
+            Gets(cluster, "a").ShouldBe(calls, "the key is near-cached");
             await cluster.SetAsync('b', key, "two");
 
             (await cluster.GetAsync('C', key)).ShouldBe("two");

@@ -2,7 +2,7 @@ using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>R4, the holder's side of a lease, with explicit times.</summary>
+/// <summary>Tests the lease holder's side of a read lease, with explicit times.</summary>
 public sealed class HeldLeasesTests
 {
     private const ulong Ring = 1;

@@ -35,10 +35,10 @@ internal sealed class HeldReplicaSource : IReplicationSource
 
     public void QueueHints(MemberLink replica, IReadOnlyList<ReplicaWrite> missed) => Skipped += missed.Count;
 
-    /// <summary>Lets the last call end.</summary>
+    /// <summary>Completes the last call.</summary>
     public void Release() => _held[^1].SetResult();
 
-    /// <summary>Completes with the call of that number, from 1.</summary>
+    /// <summary>Completes when the given number of calls has started.</summary>
     public Task WhenCalledAsync(int times) => At(_called, times - 1).Task;
 
     private static TaskCompletionSource At(List<TaskCompletionSource> list, int index)

@@ -5,7 +5,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>The leases of members that come and go (R4).</summary>
+/// <summary>Tests the read leases of members that join and leave.</summary>
 public sealed class LeaseGrantsTests
 {
     private readonly ManualTimeProvider _time = new();
@@ -43,7 +43,8 @@ public sealed class LeaseGrantsTests
 
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
         left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
-        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBeEmpty("a write has nobody to wait for");
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now)
+            .ShouldBeEmpty("a write has nobody to wait for");
     }
 
     [Fact]

@@ -5,7 +5,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>What links need besides the two members that they join.</summary>
+/// <summary>Test doubles for the dependencies of a member link.</summary>
 internal static class Links
 {
     /// <summary>An observer for tests that are not about events.</summary>

@@ -6,7 +6,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>What a link learns of its member when it opens, and says of this node.</summary>
+/// <summary>Tests the information that a link exchanges with its member when it opens.</summary>
 public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
 {
     private readonly ManualTimeProvider _time = new();
@@ -115,12 +115,13 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, this);
     }
 
-    /// <summary>Its first calls time out, each after a delay.</summary>
+    /// <summary>A peer whose first calls time out, each after a delay.</summary>
     private sealed class LatePeer(ManualTimeProvider time, TimeSpan delay, int timeouts) : IPeer
     {
         private int _calls;
 
-        public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        public ValueTask<PeerReply> SendAsync(
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
             if (++_calls > timeouts) return new(new PeerReply(RingChecksum: 5, Clock: 0, []));
             time.Advance(delay);

@@ -8,7 +8,9 @@ using Pinyon.Tests.Replication;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>R8: a member that was cut off during a clear learns of it when a connection opens, before it is asked.
+/// <summary>
+/// A member that was cut off during a clear receives the watermarks when a connection opens, before it serves a
+/// request.
 /// </summary>
 public sealed class MissedClearTests
 {
@@ -84,7 +86,10 @@ public sealed class MissedClearTests
         await ClearAsync(cluster, "a", isTag);
         await cluster.On("b").SetAsync(key, Tagged("new"), Cancellation);
 
-        foreach (GroupWatermarks floors in cluster["c"].Handler.Watermarks) cluster["b"].Handler.OnWatermarksReceived(floors);
+        foreach (GroupWatermarks floors in cluster["c"].Handler.Watermarks)
+        {
+            cluster["b"].Handler.OnWatermarksReceived(floors);
+        }
 
         (await cluster.GetAsync("b", key)).ShouldBe("new");
     }
@@ -98,7 +103,8 @@ public sealed class MissedClearTests
         await using ReplicaCluster cluster = With(replicas: 0);
         ulong hash = MemberHash.Of("tag"u8);
 
-        cluster[cluster.Owner].Handler.OnWatermarksReceived(new GroupWatermarks("default", all, otherTags, [new(hash, tag)]));
+        cluster[cluster.Owner].Handler.OnWatermarksReceived(
+            new GroupWatermarks("default", all, otherTags, [new(hash, tag)]));
 
         await SetAsync(cluster, cluster.Other, "new");
         (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
@@ -107,7 +113,7 @@ public sealed class MissedClearTests
     private static ReplicaCluster With(int replicas) =>
         new(ReplicaCluster.Group.With(group => group.ReplicaCount = replicas));
 
-    /// <summary>Clears through one member while another one is cut off, which then can be reached again.</summary>
+    /// <summary>Clears through one member while another is cut off, then restores the link.</summary>
     private static async Task MissAsync(ReplicaCluster cluster, string missing, string clearing, bool isTag)
     {
         cluster.Set(missing, InProcessLinkState.Refused);

@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>Ways to members that lead nowhere.</summary>
+/// <summary>A transport that reaches no member.</summary>
 internal sealed class NoTransport : IPeerTransport, IPeer
 {
     public IPeer Connect(Member member, IPeerObserver? observer = null) => this;

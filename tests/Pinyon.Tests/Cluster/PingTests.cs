@@ -31,7 +31,8 @@ public sealed class PingTests : IAsyncDisposable
         bool[] answers = await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => PingAsync("b")));
 
         answers.ShouldNotContain(false);
-        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.RenewReadLease).ShouldBeInRange(1, 2);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.RenewReadLease)
+            .ShouldBeInRange(1, 2);
     });
 
     private Task<bool> PingAsync(string name) => _cluster["a"].PingAsync(name, TestContext.Current.CancellationToken);

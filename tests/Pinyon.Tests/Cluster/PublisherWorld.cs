@@ -6,7 +6,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>A publisher of views at node <c>a</c>, with ways to members that only count themselves.</summary>
+/// <summary>A view publisher at node <c>a</c>, with a transport that only tracks its open connections.</summary>
 internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisposable
 {
     private PublisherWorld(ManualTimeProvider time)
@@ -29,22 +29,22 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
 
     public ViewPublisher Views { get; private set; } = null!;
 
-    /// <summary>Ways to members that are open.</summary>
+    /// <summary>The members to which a connection is open.</summary>
     public List<Member> Open { get; } = [];
 
-    /// <summary>What the observer learned, and which view was published then.</summary>
+    /// <summary>The notifications of the observer, each with the view that was published at that time.</summary>
     public List<(string What, ulong Published)> Told { get; } = [];
 
-    /// <summary>What the observer does before it takes part in a change.</summary>
+    /// <summary>Called when the observer is notified that the view is about to change.</summary>
     public Action? OnChanging { get; set; }
 
-    /// <summary>What the observer does before it learns that a view was published.</summary>
+    /// <summary>Called when the observer is notified that a view was published.</summary>
     public Action? OnChanged { get; set; }
 
-    /// <summary>The member that says it has all slots; the others do not answer.</summary>
+    /// <summary>The member that claims to own all slots. The other members do not reply.</summary>
     public string? Holder { get; set; }
 
-    /// <summary>The member that no way can be made to.</summary>
+    /// <summary>The member for which creating a connection throws.</summary>
     public string? Unreachable { get; set; }
 
     /// <summary>Runs a test in virtual time. The publisher has begun to follow its list.</summary>
@@ -72,7 +72,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
 
     public static Member[] MembersOf(string names) => [.. names.Select(name => TestCluster.MemberNamed($"{name}"))];
 
-    /// <summary>Publishes a list, and lets the publisher take it.</summary>
+    /// <summary>Sets the member list and lets the publisher process it.</summary>
     public Task SetAsync(params Member[] members)
     {
         List.Set(members);
@@ -85,7 +85,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
 
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
-        if (member.Name == Unreachable) throw new InvalidOperationException("There is no way.");
+        if (member.Name == Unreachable) throw new InvalidOperationException("The member is unreachable.");
         Open.Add(member);
         return new Way(this, member);
     }

@@ -5,7 +5,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>What a replica has missed is sent to it until it has it (R9).</summary>
+/// <summary>Tests that writes which a replica missed are resent until the replica accepts them.</summary>
 public sealed class ReplicaBacklogTests
 {
     private static readonly CacheKey Key = new("pine");
@@ -61,7 +61,7 @@ public sealed class ReplicaBacklogTests
         var source = new RefusingSource(refusals: 1);
         var other = new CacheKey("oak");
         backlog.Add(source, [new ReplicaWrite(Key, 7)]);
-        await Task.Yield();   // it is being sent
+        await Task.Yield(); // the hint is now in flight
         backlog.Add(source, [new ReplicaWrite(other, 8)]);
 
         backlog.Close(successor.Hints);

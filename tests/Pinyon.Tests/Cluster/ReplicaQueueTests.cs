@@ -5,7 +5,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>What loads brought, on its way to one replica (R9).</summary>
+/// <summary>Tests the queue that sends loaded entries to one replica.</summary>
 public sealed class ReplicaQueueTests
 {
     private readonly NodeContext _node = Links.NodeAt(new ManualTimeProvider());
@@ -77,7 +77,7 @@ public sealed class ReplicaQueueTests
         source.Calls.ShouldBe([1, 18], "a call has a megabyte of keys");
 
         _queue.Add(source, Writes(30, length: 60_000));
-        source.Skipped.ShouldBe(61 + 12, "what is under way waits no more");
+        source.Skipped.ShouldBe(61 + 12, "writes in flight are no longer queued");
         source.Release();
     }
 

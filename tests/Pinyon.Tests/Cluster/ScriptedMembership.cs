@@ -2,27 +2,27 @@ using System.Runtime.CompilerServices;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>A source of members that fails when the test says so.</summary>
+/// <summary>A membership provider that fails on demand.</summary>
 internal sealed class ScriptedMembership(MutableMembership inner) : IMembershipProvider
 {
     public MembershipSnapshot Current => inner.Current;
 
-    /// <summary>How often it throws before it goes on.</summary>
+    /// <summary>How often the provider throws before it works again.</summary>
     public int Failures { get; set; }
 
-    /// <summary>Whether its next snapshot is an exception instead.</summary>
+    /// <summary>Whether the provider throws instead of yielding its next snapshot.</summary>
     public bool ThrowsNext { get; set; }
 
-    /// <summary>Whether its next snapshot is null.</summary>
+    /// <summary>Whether the next snapshot is null.</summary>
     public bool NextIsNull { get; set; }
 
-    /// <summary>Whether it goes on when it is cancelled.</summary>
+    /// <summary>Whether the provider ignores cancellation.</summary>
     public bool IgnoresItsToken { get; set; }
 
-    /// <summary>What a snapshot waits for before it is yielded.</summary>
+    /// <summary>A task that the provider awaits before it yields a snapshot.</summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 
-    /// <summary>How often it was watched.</summary>
+    /// <summary>How often the provider was watched.</summary>
     public int Watches { get; private set; }
 
     public async IAsyncEnumerable<MembershipSnapshot> WatchAsync(
@@ -37,7 +37,7 @@ internal sealed class ScriptedMembership(MutableMembership inner) : IMembershipP
             if (ThrowsNext)
             {
                 ThrowsNext = false;
-                throw new InvalidOperationException("The source has lost its way.");
+                throw new InvalidOperationException("The membership provider failed.");
             }
 
             bool isNull = NextIsNull;

@@ -91,8 +91,9 @@ public sealed class SlotGateTests
     [Fact]
     public async Task Close_UnderThreads_NeverMissesAWriteAndIsAlwaysWoken()
     {
-        // A view is a number here, and a write remembers the one that it saw. When a change is over, no write that saw
-        // an earlier view may be inside: each writer shows in its place which view its write saw, 0 = none.
+        // A view is a number here, and each write records the view that it saw. When a change completes, no write that
+        // saw an earlier view may still be inside the barrier. Each writer publishes its write's view in its own array
+        // element, or 0 between writes.
         const int Writers = 3;
         const int Changes = 5_000;
         long view = 1;

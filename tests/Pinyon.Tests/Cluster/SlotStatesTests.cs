@@ -3,7 +3,7 @@ using Pinyon.Routing;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>What a node is to each slot.</summary>
+/// <summary>Tests the state of each slot at a node.</summary>
 public sealed class SlotStatesTests
 {
     private const int Self = 0;

@@ -4,7 +4,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>From snapshots of the membership to views of the cluster, and what becomes of links.</summary>
+/// <summary>Tests how membership snapshots become cluster views, and how links are opened and closed.</summary>
 public sealed class ViewPublisherTests
 {
     [Fact]
@@ -158,7 +158,7 @@ public sealed class ViewPublisherTests
 
             world.Names.ShouldBe(owners);
             (world.Views.Current.RingChecksum == ring).ShouldBe(owners.Length == 3);
-            world.Views.Snapshot.Members.Length.ShouldBe(3, "the source's word is kept");
+            world.Views.Snapshot.Members.Length.ShouldBe(3, "the state from the provider is retained");
         });
 
     [Fact]
@@ -181,7 +181,7 @@ public sealed class ViewPublisherTests
         world.Node.Counters.MembershipErrors.Value.ShouldBe(3);
         world.Names.ShouldBe("ab");
 
-        // The source ends in an exception with its next snapshot.
+        // Makes the provider throw at its next snapshot.
         static async Task EndWatchAsync(PublisherWorld world)
         {
             world.Source.ThrowsNext = true;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>A logger of which every call throws.</summary>
+/// <summary>A logger whose methods all throw.</summary>
 internal sealed class BrokenLog : ILoggerFactory, ILogger
 {
     public int Calls { get; private set; }

@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>What a node logs of its members.</summary>
+/// <summary>Tests the log events about a node's members.</summary>
 public sealed class NodeLogTests
 {
     private const string Unanswered =
@@ -60,7 +60,7 @@ public sealed class NodeLogTests
     }
 
     [Theory]
-    [InlineData(0)]   // this node stops owning slots, as after a join with UseCluster
+    [InlineData(0)] // this node stops owning slots, as after JoinAsLiteMember
     [InlineData(1)]
     public async Task Members_ThatRestartOrOwnNothing_AreNotGone(int weight)
     {
@@ -139,8 +139,8 @@ public sealed class NodeLogTests
     }
 
     [Theory]
-    [InlineData("a", "b")]   // the one whose calls are answered
-    [InlineData("b", "a")]   // the one that is called
+    [InlineData("a", "b")] // the caller
+    [InlineData("b", "a")] // the callee
     public async Task Members_WithOtherListsForMoreThan10Seconds_AreLoggedAndKnown(string name, string other)
     {
         var log = new RecordedLog();
@@ -172,7 +172,10 @@ public sealed class NodeLogTests
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 
-        for (uint change = 1; change < 10; change++) disagreement.Record(change, sawMismatch: true, now: change * 4_000);
+        for (uint change = 1; change < 10; change++)
+        {
+            disagreement.Record(change, sawMismatch: true, now: change * 4_000);
+        }
 
         disagreement.IsPersistent.ShouldBeFalse();
     }
@@ -182,7 +185,10 @@ public sealed class NodeLogTests
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 
-        for (int second = 1; second <= 20; second++) disagreement.Record(1, sawMismatch: second % 6 == 0, second * 1_000);
+        for (int second = 1; second <= 20; second++)
+        {
+            disagreement.Record(1, sawMismatch: second % 6 == 0, second * 1_000);
+        }
 
         disagreement.IsPersistent.ShouldBeFalse();
     }

@@ -4,7 +4,7 @@ using Pinyon.Diagnostics;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>How often a node's counters are read for those who listen.</summary>
+/// <summary>Tests how often a node's statistics are read for metric listeners.</summary>
 public sealed class NodeReadingsTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();

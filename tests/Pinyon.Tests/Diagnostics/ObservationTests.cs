@@ -6,7 +6,9 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>What listeners see of a node: durations, counters, and traces that take the hop with a request.</summary>
+/// <summary>
+/// Tests a node's durations, counters and traces, including traces that follow a request to another node.
+/// </summary>
 public sealed class ObservationTests
 {
     private static readonly CacheValue Value = new("v"u8.ToArray());
@@ -166,7 +168,10 @@ public sealed class ObservationTests
         await using var cluster = TestCluster.Of("judging");
         var ended = new ConcurrentQueue<Activity>();
         using var listener = Listener(ended.Enqueue);
-        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { TraceParent = trace };
+        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        {
+            TraceParent = trace,
+        };
 
         PeerReply reply = await cluster["judging"].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem("k")]), Token);

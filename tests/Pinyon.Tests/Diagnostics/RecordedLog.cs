@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>Keeps everything that is logged.</summary>
+/// <summary>Records everything that is logged.</summary>
 internal sealed class RecordedLog : ILoggerFactory, ILogger
 {
     private readonly ConcurrentQueue<(string Event, string Text)> _lines = [];
@@ -16,7 +16,7 @@ internal sealed class RecordedLog : ILoggerFactory, ILogger
 
     public ILogger CreateLogger(string categoryName) => this;
 
-    /// <summary>The text of the first event of a kind.</summary>
+    /// <summary>Waits for the first event with the given name and returns its text.</summary>
     public Task<string> WaitForAsync(string name, CancellationToken cancellationToken)
     {
         TaskCompletionSource<string> awaited = Awaited(name);

@@ -3,14 +3,15 @@ using System.Diagnostics.Metrics;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>Listens to the meters of nodes, and keeps what those of a given name measure.</summary>
+/// <summary>Listens to the meters of nodes, and records the measurements of the named nodes.</summary>
 internal sealed class RecordedMeasurements : IDisposable
 {
     private readonly MeterListener _listener = new();
     private readonly ConcurrentQueue<(string Instrument, double Value, string Tags)> _all = [];
     private readonly ConcurrentDictionary<string, Instrument> _instruments = [];
 
-    /// <param name="nodes">The names of the nodes; other tests have others.</param>
+    /// <summary>Starts listening.</summary>
+    /// <param name="nodes">The names of the nodes. Concurrent tests must use different names.</param>
     public RecordedMeasurements(params string[] nodes)
     {
         _listener.InstrumentPublished = (instrument, listener) =>
@@ -38,7 +39,7 @@ internal sealed class RecordedMeasurements : IDisposable
     public IReadOnlyList<string> TagsOf(string instrument) =>
         [.. _all.Where(one => one.Instrument == instrument).Select(one => one.Tags)];
 
-    /// <summary>Reads the counters, and returns what an instrument shows.</summary>
+    /// <summary>Collects the observable instruments and returns the values of one of them.</summary>
     public IReadOnlyDictionary<string, double> Read(string instrument)
     {
         _all.Clear();

@@ -49,7 +49,7 @@ public sealed class EntryFloorsTests
     {
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
 
-        // The lowest quarter became one for all tags that have none.
+        // The lowest quarter of the watermarks is merged into one that covers all tags without their own.
         for (int i = 1; i <= MaxTags + 1; i++)
         {
             Hides((ulong)i, TagOf(i)).ShouldBeTrue();
@@ -95,5 +95,6 @@ public sealed class EntryFloorsTests
 
     private bool Hides(ulong version, byte[] tags) => _floors.IsInvalidated(version, slot: 0, tags);
 
-    private bool Hides(ulong version, params string[] tags) => _floors.IsInvalidated(version, slot: 0, TagList.Encode(tags));
+    private bool Hides(ulong version, params string[] tags) =>
+        _floors.IsInvalidated(version, slot: 0, TagList.Encode(tags));
 }

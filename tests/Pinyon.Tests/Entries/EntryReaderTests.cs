@@ -5,7 +5,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 
-/// <summary>How long others may keep a copy of an entry (R4): until the first of its limits.</summary>
+/// <summary>Tests how long an entry may be near-cached: until the earliest of its limits.</summary>
 public sealed class EntryReaderTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
@@ -16,12 +16,13 @@ public sealed class EntryReaderTests : IDisposable
     [Theory]
     [InlineData(0, 0, 0, 10_000)]
     [InlineData(4001, 0, 0, 4000)]
-    [InlineData(0, 3000, 0, 1000)]   // its renewals are the touches that keep the entry (R10)
-    [InlineData(60_001, 0, 5001, 5000)]   // from then on it is loaded anew
-    [InlineData(60_001, 0, 1, 0)]   // it is being loaded anew
+    [InlineData(0, 3000, 0, 1000)] // renewing the near-cache entry resets the time to idle
+    [InlineData(60_001, 0, 5001, 5000)] // the refresh is due then
+    [InlineData(60_001, 0, 1, 0)] // the entry is being reloaded
     public void Copy_OfAnEntry_IsGoodForAsLongAsTheEntry(long expiresAt, long idle, long refreshAt, long expected)
     {
-        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));   // at 1
+        // the monotonic time is 1
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         var prefix = new EntryPrefix { RefreshAt = refreshAt, ExpiresAt = expiresAt };
         var options = new WriteOptions(7, ExpiresAt: expiresAt, TimeToIdle: idle) { IsMarked = prefix.IsNeeded };
         byte[] value = prefix.IsNeeded ? prefix.Encode("v"u8) : "v"u8.ToArray();
@@ -52,7 +53,8 @@ public sealed class EntryReaderTests : IDisposable
 
         allocated.ShouldBeLessThan(8 << 10);
         look.ShouldBe(whole with { Value = default });
-        (kept.Length, kept.TimeToIdle, kept.ExpiresAt, kept.RefreshAt).ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
+        (kept.Length, kept.TimeToIdle, kept.ExpiresAt, kept.RefreshAt)
+            .ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
         kept.Tags.ToArray().ShouldBe(isTagged ? tags : []);
     }
 

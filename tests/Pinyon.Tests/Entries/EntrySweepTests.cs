@@ -7,7 +7,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 
-/// <summary>The walk that returns the memory of hidden entries, and does nothing to the others.</summary>
+/// <summary>Tests the sweep that frees the memory of invalidated entries and leaves other entries untouched.</summary>
 public sealed class EntrySweepTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
@@ -31,7 +31,7 @@ public sealed class EntrySweepTests : IDisposable
 
     [Theory]
     [InlineData(10)]
-    [InlineData(100_000)]   // too long for a scan to copy
+    [InlineData(100_000)] // too large for a scan to copy
     public void Step_AfterARemovalByTag_RemovesWhatHasTheTagAlone(int length)
     {
         Write("plain", length);

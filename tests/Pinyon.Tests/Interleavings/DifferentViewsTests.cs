@@ -5,13 +5,13 @@ using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 
-/// <summary>Members that do not agree who is one, while the news of a change spreads.</summary>
+/// <summary>Tests members that have different views while a membership change spreads.</summary>
 public sealed class DifferentViewsTests
 {
-    /// <summary>In abc it is a's, in abcd it is d's.</summary>
+    /// <summary>A key that is owned by a in the cluster abc, and by d in abcd.</summary>
     private static readonly CacheKey Joined = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
 
-    /// <summary>In abc it is a's, in bc it is b's.</summary>
+    /// <summary>A key that is owned by a in the cluster abc, and by b in bc.</summary>
     private static readonly CacheKey Lost = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
 
     [Theory]
@@ -168,7 +168,7 @@ public sealed class DifferentViewsTests
             cluster.SetAt('a', "abcd");
             cluster.SetAt('c', "abcd");
             while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
-            haveJoined.SetResult();   // b only knows of c, and c names d
+            haveJoined.SetResult(); // b only knows of c, and c redirects to d
 
             (await read).ShouldBe("value");
         });
@@ -197,7 +197,7 @@ public sealed class DifferentViewsTests
     public void Requests_ForASlotThatNoMemberWillEverHold_WaitOnlyAtFirst() =>
         ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
         {
-            cluster.Start("a", "abcd", joins: false);   // it names d, which does not exist
+            cluster.Start("a", "abcd", joins: false); // the list contains d, which does not exist
             cluster.Start("c", "abc", joins: false);
             await cluster.SetAsync('c', Joined, "first");
             TimeSpan began = cluster.Time.Elapsed;
@@ -207,7 +207,7 @@ public sealed class DifferentViewsTests
             (cluster.Time.Elapsed - began).ShouldBeLessThan(TimeSpan.FromMilliseconds(50));
         });
 
-    /// <summary>Each reads what each has written, and what was there before.</summary>
+    /// <summary>Asserts that every node reads the previous value and each node's write.</summary>
     private static async Task ShouldReadWhatTheyWriteAsync(ChangingCluster cluster, string names, CacheKey key)
     {
         string? last = await cluster.GetAsync('b', key);

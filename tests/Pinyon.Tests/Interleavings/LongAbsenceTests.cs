@@ -6,7 +6,7 @@ using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 
-/// <summary>A process returns that the others took off their list more than a tombstone's life ago (R7, R8).</summary>
+/// <summary>Tests a process that returns after an outage longer than the tombstone lifetime.</summary>
 public sealed class LongAbsenceTests
 {
     private const double TooLong = ExpirationPolicy.TombstoneLifetime + 60_000;
@@ -19,7 +19,7 @@ public sealed class LongAbsenceTests
     [InlineData("c", "abc", 0)]
     [InlineData("c", "abc", 1)]
     [InlineData("c", "cab", 1)]
-    [InlineData("abc", "abc", 0)]   // it has kept its list: it was frozen, or cut off from etcd
+    [InlineData("abc", "abc", 0)] // the member's list is unchanged: it was frozen, or cut off from etcd
     [InlineData("abc", "abc", 1)]
     public void Member_ThatReturnsTooLate_BringsOnlyWhatIsYoung(string itsList, string order, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
@@ -99,11 +99,16 @@ public sealed class LongAbsenceTests
             await cluster.ChangeAsync("ab");
             await cluster.PassAsync(5_000);
             cluster.Start("c", "abc");
-            var warning = new MigrationRequest(SlotSet.All, "a") { OutageMilliseconds = 4_000, PartitionRank = 2 << 16 };
+            var warning = new MigrationRequest(SlotSet.All, "a")
+            {
+                OutageMilliseconds = 4_000,
+                PartitionRank = 2 << 16,
+            };
 
             cluster['c'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
             cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
-            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue("others may have brought entries");
+            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty
+                .ShouldBeTrue("others may have migrated entries here");
         });
 
     [Fact]

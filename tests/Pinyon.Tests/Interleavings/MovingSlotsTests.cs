@@ -6,7 +6,7 @@ using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
 
-/// <summary>More members come, go and fail while slots are on their way (R7).</summary>
+/// <summary>Tests further joins, leaves and failures during a slot migration.</summary>
 public sealed class MovingSlotsTests
 {
     private readonly ScriptedLoader _loader = new();
@@ -94,7 +94,7 @@ public sealed class MovingSlotsTests
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abd", 'd'));
             await cluster.SetAsync('b', key, "old");
-            await cluster.StopAsync('c');   // no member has its slots, so the next node asks for them twice
+            await cluster.StopAsync('c'); // no member has the slots of c, so the next node requests them twice
             var asksAgain = new TaskCompletionSource();
             int asked = 0;
             cluster.Transport.BeforeDelivery = (member, request) => new ValueTask(
@@ -127,7 +127,7 @@ public sealed class MovingSlotsTests
             cluster.Set("abc");
             while (!cluster['c'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
 
-            // Its last word comes when a has forgotten what it had of the slot.
+            // The last migration request arrives after a has forgotten its entries of the slot.
             var isForgotten = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (_, request) => new ValueTask(
                 request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0

@@ -4,7 +4,7 @@ using Pinyon.Tests.Replication;
 
 namespace Pinyon.Tests.Interleavings;
 
-/// <summary>The member after a slot's owner, in the moments in which it lacks a write.</summary>
+/// <summary>Tests the next member in a slot's preference list while that member is missing a write.</summary>
 public sealed class NextMemberTests : IAsyncDisposable
 {
     private readonly ReplicaCluster _cluster = new();

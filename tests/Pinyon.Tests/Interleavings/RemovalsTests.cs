@@ -6,7 +6,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Interleavings;
 
-/// <summary>What is removed while its slot is on its way, or its member away, does not come back (R8).</summary>
+/// <summary>A key that is removed during a slot migration or an outage is not resurrected.</summary>
 public sealed class RemovalsTests
 {
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));

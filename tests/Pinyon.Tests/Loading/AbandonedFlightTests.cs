@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>R3: a flight without waiting callers ends, even if its loader call continues for another key.</summary>
+/// <summary>A flight without waiting callers is abandoned, even if its loader call continues for another key.</summary>
 public sealed class AbandonedFlightTests : IAsyncDisposable
 {
     private static readonly CacheKey Left = "{t}left";
@@ -44,7 +44,8 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     [Fact]
     public async Task Flight_ThatAllHaveLeft_IsNotKept()
     {
-        // No write finds it any more, to detach it: here one whose entry is gone again when the flight lands.
+        // A write can no longer find the flight to detach it. Here the written entry is gone again when the load
+        // completes.
         (Call call, Task<CacheEntry?> wanted) = await LeaveAsync();
         var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
         await Owner.SetAsync(Left, brief, Cancellation);
@@ -60,7 +61,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
 
     private CacheGroup Owner => _cluster[_cluster["a"].GetOwner(Left).Name].GetGroup("default");
 
-    /// <summary>Asks for both keys, lets another caller ask for one of them, and cancels.</summary>
+    /// <summary>Requests both keys, lets another caller request one of them, and cancels the first request.</summary>
     private async Task<(Call Call, Task<CacheEntry?> Wanted)> LeaveAsync()
     {
         using var leaving = new CancellationTokenSource();

@@ -18,7 +18,7 @@ public sealed class BlockingLoaderTests : IDisposable
     [InlineData(true)]
     public async Task BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse(bool awaitsFirst)
     {
-        const int loads = 800;   // the pool would take a minute to have so many threads
+        const int loads = 800; // the thread pool would take a minute to grow to this size
         _loader.Script = (_, _) => awaitsFirst ? AwaitAndBlockAsync() : ValueTask.FromResult(Block());
         await using var cluster = TestCluster.With(new GroupOptions
         {

@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>Results of loaders that cannot be kept: they fail their own callers, and nothing waits for ever.</summary>
+/// <summary>A loader result that cannot be stored fails only its own callers, and no caller hangs.</summary>
 public sealed class BrokenResultTests
 {
     private static readonly CacheKey[] Keys = ["one", "two", "three"];
@@ -131,7 +131,7 @@ public sealed class BrokenResultTests
         public override string Message => throws ? throw new InvalidOperationException("It says nothing.") : null!;
     }
 
-    /// <summary>A list that enumerates another number of results than it counts.</summary>
+    /// <summary>A list whose count differs from the number of results that it enumerates.</summary>
     private sealed class MiscountedList(int count, int length) : IReadOnlyList<LoadResult>
     {
         public int Count => count;

@@ -2,7 +2,9 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>R3: a write detaches the flight of its key, whose result then only serves earlier callers.</summary>
+/// <summary>
+/// A write detaches the flight of its key. The flight's result is then returned only to earlier callers.
+/// </summary>
 public sealed class DetachedFlightTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();
@@ -32,7 +34,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     [Fact]
     public async Task SetRacingGet_WhoseEntryHasEndedFirst_LetsNobodySeeTheOldValue()
     {
-        // The versions of entries do not help here: what was set is gone when the flight lands.
+        // Entry versions do not help here: the written entry is gone when the load completes.
         Task<CacheEntry?> before = await BeginLoadAsync();
         var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
         await On('b').SetAsync("pine", brief, Cancellation);

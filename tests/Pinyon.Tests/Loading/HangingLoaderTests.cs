@@ -79,7 +79,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             [.. groups.Select((group, i) => group.GetAsync($"{{t}}{i}", Cancellation).AsTask())];
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
-        Task<CacheEntry?> later = owner.GetAsync("{t}first", Cancellation).AsTask();   // so that its place stays taken
+        Task<CacheEntry?> later = owner.GetAsync("{t}first", Cancellation).AsTask(); // keeps the load permit in use
 
         cluster.Time.Advance(TimeSpan.FromSeconds(2.1));
 

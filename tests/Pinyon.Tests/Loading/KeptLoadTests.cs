@@ -2,7 +2,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>A load result is stored as it says, or with the group's options.</summary>
+/// <summary>A load result is stored with its own options, or else with the group's options.</summary>
 public sealed class KeptLoadTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();

@@ -2,8 +2,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>Updates in a group with a loader: of what was loaded, of what is being loaded, and of what is missing.
-/// </summary>
+/// <summary>Tests updates in a group with a loader, of keys that are loaded, being loaded, or missing.</summary>
 public sealed class LoadedUpdateTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();
@@ -36,13 +35,13 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         (ScriptedLoader.TextOf(entry), entry.TimeToLive).ShouldBe(("42", TimeSpan.FromSeconds(40)));
         _loader.Calls.Count.ShouldBe(1);
         _cluster.Time.Advance(TimeSpan.FromSeconds(41));
-        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull("and it has no time of grace");
+        (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull("stale-if-error does not apply");
     }
 
     [Theory]
-    [InlineData(500, 2)]   // loaded anew after 50 s, as before
+    [InlineData(500, 2)] // the refresh is still due after 50 s
     [InlineData(52, 2)]
-    [InlineData(40, 1)]   // its end comes first
+    [InlineData(40, 1)] // the entry expires first
     public async Task Expire_OfALoadedEntry_IsLoadedAnewIfThatIsDueBeforeItsEnd(int seconds, int loads)
     {
         await LoadAsync(ScriptedLoader.Text("nut"));

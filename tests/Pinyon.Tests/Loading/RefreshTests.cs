@@ -2,7 +2,9 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>An old value is returned while one load renews it, and during the grace time if that fails.</summary>
+/// <summary>
+/// An old value is served while one load refreshes it, and during the stale-if-error period if the load fails.
+/// </summary>
 public sealed class RefreshTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();

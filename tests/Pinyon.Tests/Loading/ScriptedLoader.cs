@@ -14,7 +14,7 @@ internal sealed class ScriptedLoader
     private readonly ConcurrentQueue<TaskCompletionSource<LoadResult>> _held = new();
     private readonly Channel<CacheKey> _called = Channel.CreateUnbounded<CacheKey>();
 
-    /// <summary>Its behaviour; by default it returns "loaded".</summary>
+    /// <summary>The loader's behavior. By default it returns "loaded".</summary>
     public Func<CacheKey, CancellationToken, ValueTask<LoadResult>> Script { get; set; } =
         (_, _) => ValueTask.FromResult(Text("loaded"));
 

@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>P2 and R3: a missing key is loaded once, by its owner, for all callers.</summary>
+/// <summary>Tests the single-load guarantee: a missing key is loaded once, by its owner, for all callers.</summary>
 public sealed class SingleFlightTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();
@@ -65,7 +65,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     [Fact]
     public async Task DisagreeingRings_DoNotDeadlock()
     {
-        // Each takes the other for the larger one. Both ask at once, and their loads are under way at the same time.
+        // Each node gives the other the larger weight. Both request the key at once, so their loads overlap.
         await using var cluster = new TestCluster
         {
             Groups = [new GroupOptions { Name = "default", Loader = _loader.LoadAsync }],
@@ -90,7 +90,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     [Fact]
     public async Task DisagreeingRings_LoadAtTheThirdMemberThatNobodySendsOn()
     {
-        // d asks c, which sends it to b, which takes another node for the owner and loads in any case.
+        // d calls c, which redirects to b. b considers another node the owner, but loads anyway.
         await using var cluster = new TestCluster
         {
             Groups = [new GroupOptions { Name = "default", Loader = _loader.LoadAsync }],
@@ -231,7 +231,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     [Fact]
     public async Task Loader_WhateverTheContextOfItsCaller_BeginsOnThreadsForLoads()
     {
-        // There a loader that blocks delays neither the caller nor other work of its context.
+        // On a loader thread, a blocking loader delays neither the caller nor other work in the caller's context.
         var seen = new TaskCompletionSource<(SynchronizationContext?, TaskScheduler)>();
         _loader.Script = (_, _) =>
         {

@@ -9,11 +9,13 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Membership;
 
-/// <summary>The conformance kit over a name that is resolved every five seconds, and members that say who they are.
+/// <summary>
+/// Runs the membership conformance tests with a DNS name that is resolved every five seconds, and members that identify
+/// themselves when probed.
 /// </summary>
 public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDisposable
 {
-    /// <summary>Where a process runs that has started before this one.</summary>
+    /// <summary>The address of a process that started before this one.</summary>
     private const string Older = "10.0.0.99";
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -194,8 +196,9 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         _answer = ["10.0.0.1", "10.0.0.2"];
         var take = new ImportRequest(SlotSet.All, "b", RunId: 1, IsStarting: true);
 
-        await node.Handler.HandleAsync(take.ToRequest(ringChecksum: 1, clock: 0), TestContext.Current.CancellationToken);
-        Members.ShouldBe("a=10.0.0.1:7946", "it has just looked");
+        await node.Handler.HandleAsync(
+            take.ToRequest(ringChecksum: 1, clock: 0), TestContext.Current.CancellationToken);
+        Members.ShouldBe("a=10.0.0.1:7946", "it has just resolved the name");
         _time.Advance(TimeSpan.FromMilliseconds(250));
 
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
@@ -245,7 +248,8 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         return Task.FromResult(true);
     }
 
-    protected override IMembershipProvider StartUnanswered() => Start(() => new TaskCompletionSource<IPAddress[]>().Task);
+    protected override IMembershipProvider StartUnanswered() =>
+        Start(() => new TaskCompletionSource<IPAddress[]>().Task);
 
     protected override Task<bool> TryFailAsync(IMembershipProvider source)
     {
@@ -259,7 +263,9 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     private DnsMembership Start(Func<Task<IPAddress[]>> resolve) => new(
         new Member("a", "10.0.0.1:7946"), new HostPort("cache", 7946), this, null, _time, (_, _) => resolve());
 
-    /// <summary>Ends and starts members, each at an address of its own, and has DNS name those that live.</summary>
+    /// <summary>
+    /// Stops and starts members, each at its own address, and makes DNS return the addresses of the live ones.
+    /// </summary>
     private void Live(Member[] members)
     {
         _living.Clear();
@@ -267,7 +273,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         Answer([.. _living.Keys]);
     }
 
-    /// <summary>The next answer, and five seconds.</summary>
+    /// <summary>Sets the next DNS response and advances the time by five seconds.</summary>
     private void Answer(params string[]? addresses)
     {
         _answer = addresses;

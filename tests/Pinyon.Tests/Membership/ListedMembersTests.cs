@@ -3,7 +3,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Membership;
 
-/// <summary>What the kit over DNS and etcd does not show of what they have in common.</summary>
+/// <summary>Tests shared behavior of DNS and etcd discovery that the conformance tests do not cover.</summary>
 public sealed class ListedMembersTests : IMemberProbe
 {
     ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) => default;

@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Membership;
 
-/// <summary>Which members of a snapshot own slots, and where each stands.</summary>
+/// <summary>Tests the slot owners and member indexes of a snapshot.</summary>
 public sealed class MembershipSnapshotTests
 {
     private static readonly Member[] Members = [.. "abcd".Select(name => new Member($"{name}", $"{name}:7946"))];

@@ -1,7 +1,7 @@
 namespace Pinyon.Tests.Membership;
 
-/// <summary>What every source of members promises, whatever it is made of.</summary>
-/// <remarks>Members are compared by name: not every source knows more of them.</remarks>
+/// <summary>The conformance tests that every membership provider must pass.</summary>
+/// <remarks>Members are compared by name, because some providers know nothing else about them.</remarks>
 public abstract class MembershipTests
 {
     protected static readonly Member A = new("a", "a.test:7946");
@@ -13,22 +13,22 @@ public abstract class MembershipTests
 
     protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>A source of the node <see cref="A"/>, which has found these members.</summary>
+    /// <summary>Starts a provider for the node <see cref="A"/> that has found the given members.</summary>
     protected abstract Task<IMembershipProvider> StartAsync(params Member[] members);
 
-    /// <summary>Has other members join and leave, until there are these.</summary>
-    /// <returns>False: this source never changes.</returns>
+    /// <summary>Makes other members join and leave until the given members remain.</summary>
+    /// <returns>False if the provider's members never change.</returns>
     protected abstract Task<bool> TryChangeAsync(IMembershipProvider source, params Member[] members);
 
-    /// <summary>A source of the node <see cref="A"/> that has no answer yet.</summary>
-    /// <returns>Null: this source asks no one.</returns>
+    /// <summary>Starts a provider for the node <see cref="A"/> whose discovery has not responded yet.</summary>
+    /// <returns>Null if the provider uses no discovery.</returns>
     protected virtual IMembershipProvider? StartUnanswered() => null;
 
-    /// <summary>Has what the source asks fail for a moment, or leave out members that live.</summary>
-    /// <returns>False: it asks no one.</returns>
+    /// <summary>Makes discovery fail briefly or omit live members.</summary>
+    /// <returns>False if the provider uses no discovery.</returns>
     protected virtual Task<bool> TryFailAsync(IMembershipProvider source) => Task.FromResult(false);
 
-    /// <summary>Lets time pass, if the source has a clock of the test.</summary>
+    /// <summary>Advances the time, if the provider uses a test clock.</summary>
     protected virtual void Pass(TimeSpan time)
     {
     }
@@ -145,11 +145,11 @@ public abstract class MembershipTests
         }
         catch (OperationCanceledException)
         {
-            // Either way of ending is one.
+            // The watch may either complete or throw on cancellation.
         }
     }
 
-    /// <summary>Those that own slots, in their order.</summary>
+    /// <summary>Returns the names of the members that own slots, in order.</summary>
     protected static string NamesOf(MembershipSnapshot snapshot) =>
         string.Join(' ', snapshot.Members.Where(member => member.OwnsSlots).Select(member => member.Name));
 

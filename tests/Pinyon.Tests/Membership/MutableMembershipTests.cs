@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Membership;
 
-/// <summary>The conformance kit over a list that the application changes.</summary>
+/// <summary>Runs the membership conformance tests with a list that the application changes.</summary>
 public sealed class MutableMembershipTests : MembershipTests
 {
     protected override Task<IMembershipProvider> StartAsync(params Member[] members) =>

@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Membership;
 
-/// <summary>The conformance kit over a fixed list.</summary>
+/// <summary>Runs the membership conformance tests with a fixed list.</summary>
 public sealed class StaticMembershipTests : MembershipTests
 {
     protected override Task<IMembershipProvider> StartAsync(params Member[] members) =>

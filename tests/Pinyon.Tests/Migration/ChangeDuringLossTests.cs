@@ -7,7 +7,9 @@ using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Members leave, restart or go off the list while another one is lost, and no write is lost (P5).</summary>
+/// <summary>
+/// Members leave, restart or are removed from the list while another member is lost. No write may be lost.
+/// </summary>
 public sealed class ChangeDuringLossTests
 {
     [Theory]
@@ -109,7 +111,7 @@ public sealed class ChangeDuringLossTests
     public void Write_OfAStandIn_ForAnOwnerThatGoesOffTheList_GoesToTheNextOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            // The write waits, although `c` reaches both members before it again.
+            // The hint stays queued, although `c` again reaches both members that precede it in the preference list.
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.CutOffAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
@@ -310,9 +312,10 @@ public sealed class ChangeDuringLossTests
             await cluster.StopAsync('a');
             cluster.Start("a", "abc", isReady: false);
 
-            // As if `b` had just joined, and `c` had taken the slot in order to bring it there.
+            // Simulate that `b` has just joined, and that `c` took over the slot in order to migrate it to `b`.
             cluster['b'].View.FindLink("a")!.IsJoining = true;
-            await cluster['c'].Views.UpdateSlotStatesAsync(view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Serving));
+            await cluster['c'].Views.UpdateSlotStatesAsync(
+                view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Serving));
             await cluster['a'].JoinAsync();
             await cluster.PassAsync(10_000);
 

@@ -9,7 +9,7 @@ using Pinyon.Tests.Operations;
 namespace Pinyon.Tests.Migration;
 
 /// <summary>
-/// Nodes in one process, in virtual time, whose lists of members a test changes, for all or for one of them.
+/// An in-process cluster in virtual time, in which a test changes the member list of one node or of all nodes.
 /// </summary>
 internal sealed class ChangingCluster : IAsyncDisposable
 {
@@ -36,19 +36,19 @@ internal sealed class ChangingCluster : IAsyncDisposable
 
     public InProcessTransport Transport { get; }
 
-    /// <summary>What all nodes log.</summary>
+    /// <summary>The log of all nodes.</summary>
     public RecordedLog Log { get; } = new();
 
-    /// <summary>Of the nodes that start from now on.</summary>
+    /// <summary>The migration rate limit of the nodes that start from now on.</summary>
     public long MigrationBytesPerSecond { get; set; }
 
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
-    /// <summary>Runs a test in which time goes on by itself while every node waits.</summary>
-    /// <param name="names">The nodes, a letter each, which know each other to begin with.</param>
-    /// <param name="group">Their only group.</param>
-    /// <param name="test">What happens.</param>
-    /// <param name="ahead">How far each node's clock is ahead; null = they are right.</param>
+    /// <summary>Runs a test in which time advances automatically whenever every node is waiting.</summary>
+    /// <param name="names">The initial members, one letter each.</param>
+    /// <param name="group">The only group of the nodes.</param>
+    /// <param name="test">The test body.</param>
+    /// <param name="ahead">How far each node's clock is ahead, or null for accurate clocks.</param>
     public static void Run(
         string names, GroupOptions group, Func<ChangingCluster, Task> test, Func<string, TimeSpan>? ahead = null)
     {
@@ -81,7 +81,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
                 pair.Table.Members.Members[pair.Table.OwnerOf(key.Slot)].Name == $"{pair.Owner}"));
     }
 
-    /// <summary>A key whose slot has these members, in this order.</summary>
+    /// <summary>Returns a key whose slot has the given preference list.</summary>
     public static CacheKey KeyInOrder(string order)
     {
         SlotTable table = TableOf(order);
@@ -93,11 +93,13 @@ internal sealed class ChangingCluster : IAsyncDisposable
 
     public CacheGroup On(char name) => this[name].GetGroup(PinyonNodeOptions.DefaultGroup);
 
-    /// <summary>Starts another node; the others do not know it yet.</summary>
-    /// <param name="name">Its name; the node that had it is gone.</param>
-    /// <param name="members">Its list.</param>
-    /// <param name="joins">Whether others may have its keys.</param>
-    /// <param name="isReady">Whether it asks for them at once; if not, when the test has it join.</param>
+    /// <summary>Starts a node that the other nodes do not know yet.</summary>
+    /// <param name="name">The node's name. An earlier node with this name must have stopped.</param>
+    /// <param name="members">The node's member list.</param>
+    /// <param name="joins">Whether other members may have the node's keys.</param>
+    /// <param name="isReady">
+    /// Whether the node requests its slots immediately, instead of when the test makes it join.
+    /// </param>
     public void Start(string name, string members, bool joins = true, bool isReady = true)
     {
         Member member = MemberOf(name[0]);
@@ -122,22 +124,24 @@ internal sealed class ChangingCluster : IAsyncDisposable
         if (joins && isReady) _ = node.JoinAsync();
     }
 
-    /// <summary>Lists that are given from now on name another process of a member, as with gossip.</summary>
+    /// <summary>Gives a member a new run ID in all later member lists, as gossip does after a restart.</summary>
     public void Renew(char name) => _instances[name] = _instances.GetValueOrDefault(name) + 1;
 
-    /// <summary>A member starts at another address from now on, as a container does, and new lists name that.</summary>
+    /// <summary>
+    /// Gives a member a new address for its next start and in all later member lists, as happens to a container.
+    /// </summary>
     public void Move(char name) => _moved.Add(name);
 
-    /// <summary>Gives one node another list; it is in force when time goes on.</summary>
+    /// <summary>Sets the member list of one node. The list takes effect when time advances.</summary>
     public void SetAt(char name, string members) => _lists[$"{name}"].Set(MembersOf(members));
 
-    /// <summary>Gives all nodes another list, also those that are not on it.</summary>
+    /// <summary>Sets the member list of all nodes, including nodes that are not on the list.</summary>
     public void Set(string members)
     {
         foreach (string name in _nodes.Keys) _lists[name].Set(MembersOf(members));
     }
 
-    /// <summary>The same, and waits until the change is over everywhere.</summary>
+    /// <summary>Sets the member list of all nodes and waits until the change has completed everywhere.</summary>
     public async Task ChangeAsync(string members)
     {
         Set(members);
@@ -150,7 +154,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends a node: nothing listens at its address any more.</summary>
+    /// <summary>Stops a node, so that nothing listens at its address.</summary>
     public async Task StopAsync(char name)
     {
         Transport.SetLink(MemberOf(name), InProcessLinkState.Refused);
@@ -186,13 +190,15 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public static string? TextOf(CacheEntry? entry) =>
         entry is { } found ? Encoding.ASCII.GetString(found.Value.Span) : null;
 
-    /// <summary>What a node has of a key itself, whether or not it owns it; null = nothing.</summary>
+    /// <summary>
+    /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.
+    /// </summary>
     public string? KeptAt(char name, CacheKey key) =>
         this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key) is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;
 
-    /// <summary>Each slot has one holder, the one that the table names.</summary>
+    /// <summary>Asserts that each slot is served only by the owner that the slot table names.</summary>
     public void ShouldBeSettled(string members)
     {
         foreach (char name in members)

@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Clear and remove by tag while members come and go: nothing of before is found afterwards.</summary>
+/// <summary>Tests clears and removals by tag while members change. No earlier entry may be found afterwards.</summary>
 public sealed class ClearDuringChangeTests
 {
     [Theory]
@@ -62,7 +62,7 @@ public sealed class ClearDuringChangeTests
             CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("ab", 'a'));
             await cluster.SetAsync('b', key, "old");
             await cluster.ChangeAsync("ab");
-            (await cluster.GetAsync('b', key)).ShouldBe("old", "a kept it too");
+            (await cluster.GetAsync('b', key)).ShouldBe("old", "a stored it too");
 
             await RemoveAllAsync(cluster.On('a'), isByTag);
             (await cluster.GetAsync('b', key)).ShouldBeNull();

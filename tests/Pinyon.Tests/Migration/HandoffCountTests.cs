@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>What a node says of the entries that it brings to other members.</summary>
+/// <summary>Tests the entry counts that a node reports for its migrations.</summary>
 public sealed class HandoffCountTests
 {
     private const int Count = 2_000;

@@ -6,7 +6,9 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Slots change hands while members run out of time, are lost, cannot be reached, or lie (R7).</summary>
+/// <summary>
+/// Tests slot migrations in which members time out, are lost, are unreachable, or send false replies.
+/// </summary>
 public sealed class HandoffFaultTests
 {
     private const int Count = 1_000;
@@ -218,7 +220,7 @@ public sealed class HandoffFaultTests
     [Fact]
     public void Slot_GivenToAMemberThatDoesNotOwnItAnyMore_GoesOnToItsOwner() => Run("ab", async cluster =>
     {
-        // As if b had been lost, and returned just before.
+        // Simulate that b was lost and has just returned.
         var offer = new MigrationRequest(
             SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", TargetRunId: 0, IsLeaving: true);
         PeerResult answer = await AskAsync(offer);
@@ -280,7 +282,7 @@ public sealed class HandoffFaultTests
         }
     }
 
-    /// <summary>A member that says it takes every slot.</summary>
+    /// <summary>A member that claims to accept every slot.</summary>
     private sealed class Greedy(IPeerHandler member) : IPeerHandler
     {
         public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)

@@ -5,7 +5,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A handoff keeps to its rate, shows how far it is, and goes on after a call that failed.</summary>
+/// <summary>A migration obeys its rate limit, reports its progress, and resumes after a failed call.</summary>
 public sealed class HandoffPaceTests
 {
     private static readonly CacheKey[] Keys = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(2_000)];
@@ -84,7 +84,7 @@ public sealed class HandoffPaceTests
             cluster.Start("c", "abc");
             await cluster.PassAsync(10_000);
 
-            brought.ShouldBeInRange(1_000, 1_200);   // a few hot keys come first, and again in the scan
+            brought.ShouldBeInRange(1_000, 1_200); // a few hot keys are sent first, and again in the scan
         });
 
     [Fact]
@@ -278,7 +278,7 @@ public sealed class HandoffPaceTests
             foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
         });
 
-    /// <summary>10,000 entries begin to move from `a` to `c`.</summary>
+    /// <summary>Starts migrating 10,000 entries from <c>a</c> to <c>c</c>.</summary>
     private static async Task BeginJoinAsync(ChangingCluster cluster, int valueLength = 5)
     {
         foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))

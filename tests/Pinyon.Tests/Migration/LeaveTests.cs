@@ -2,7 +2,9 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A leave does not end while the node has, or may still get, what no other member has (P5).</summary>
+/// <summary>
+/// A leave does not complete while the node has, or may still receive, entries that no other member has.
+/// </summary>
 public sealed class LeaveTests
 {
     [Fact]

@@ -4,8 +4,7 @@ using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A key is loaded once at its owner and once at its stand-in, whatever the loss does to callers (P2).
-/// </summary>
+/// <summary>While its owner is lost, a key is loaded at most once at the owner and once at the fallback.</summary>
 public sealed class LoadsDuringLossTests
 {
     [Fact]

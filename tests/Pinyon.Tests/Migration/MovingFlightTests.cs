@@ -5,7 +5,8 @@ using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Loads of a slot whose owner changes (R3): their waiters get an answer, and later callers another load.
+/// <summary>
+/// Tests loads in a slot whose owner changes. Waiting callers get their result, and later callers start a new load.
 /// </summary>
 public sealed class MovingFlightTests
 {
@@ -45,7 +46,7 @@ public sealed class MovingFlightTests
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
         (await LoadFinallyAsync(cluster, 'b', key)).Results[0].Status.ShouldBe(PeerStatus.Moved);
-        await cluster.PassAsync(1000);   // no news has come
+        await cluster.PassAsync(1000); // the view change has not arrived
         Task<PeerReply> redirected = LoadFinallyAsync(cluster, 'b', key);
         await CalledAsync(cluster, 1);
         await cluster.SetAsync('a', key, "written");
@@ -94,7 +95,8 @@ public sealed class MovingFlightTests
 
     private static Task<PeerReply> LoadFinallyAsync(ChangingCluster cluster, char node, CacheKey key)
     {
-        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0, WaitMilliseconds: 2000);
+        var header = new PeerHeader(
+            cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0, WaitMilliseconds: 2000);
         return cluster[node].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Load, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]),
             TestContext.Current.CancellationToken).AsTask();

@@ -5,12 +5,12 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Replicas that miss a write, or get it late, while the slot's owner changes (R9).</summary>
+/// <summary>Tests replicas that miss a write, or receive it late, while the slot's owner changes.</summary>
 public sealed class MovingReplicaTests
 {
     private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
 
-    /// <summary>In abc it is a's, and b keeps it too; in bc it is b's.</summary>
+    /// <summary>A key that is owned by a and replicated to b in the cluster abc, and owned by b in bc.</summary>
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
 
     private static readonly Member A = TestCluster.MemberNamed("a");
@@ -59,7 +59,7 @@ public sealed class MovingReplicaTests
         {
             await cluster.ChangeAsync("bc");
             await cluster.PassAsync(5000);
-            (await cluster.GetAsync('c', Key)).ShouldBe("one", "a cannot tell b what it missed");
+            (await cluster.GetAsync('c', Key)).ShouldBe("one", "a cannot send b the missed write");
 
             await ReachAgainAsync(cluster);
 
@@ -109,7 +109,7 @@ public sealed class MovingReplicaTests
             await cluster.ChangeAsync("bc");
             await ReachAgainAsync(cluster);
 
-            cluster.KeptAt('c', Key).ShouldBe("three", "b was told by a, and c by b");
+            cluster.KeptAt('c', Key).ShouldBe("three", "a sent the write to b, and b to c");
         },
         ChangingCluster.Group(replicas: 2));
 
@@ -145,7 +145,7 @@ public sealed class MovingReplicaTests
             (await cluster.GetAsync('b', key)).ShouldBe("kept");
         });
 
-    /// <summary>Runs a test in which b still has the value "one", and has missed what a wrote since.</summary>
+    /// <summary>Runs a test in which b still has the value "one" and has missed the later writes of a.</summary>
     private static void RunWithAMissedWrite(Func<ChangingCluster, Task> test, GroupOptions? group = null) =>
         ChangingCluster.Run("abc", group ?? Kept, async cluster =>
         {
@@ -162,15 +162,17 @@ public sealed class MovingReplicaTests
         clear.Exception.ShouldNotBeNull().Message.ShouldContain("The operation failed on b");
     }
 
-    /// <summary>Lets b learn what it has missed.</summary>
+    /// <summary>Lets b receive the writes that it missed.</summary>
     private static Task ReachAgainAsync(ChangingCluster cluster)
     {
         cluster.Transport.SetLink(A, B, InProcessLinkState.Up);
         return cluster.PassAsync(5000);
     }
 
-    /// <summary>Runs a test in which b owns the slot, and what a has sent it before is still under way. The clock of a
-    /// is ahead.</summary>
+    /// <summary>
+    /// Runs a test in which b owns the slot while an earlier replication request from a is still in flight. The clock
+    /// of a is ahead.
+    /// </summary>
     private static void RunWithAHeldReplicate(Func<ChangingCluster, Action, Task> test) => ChangingCluster.Run(
         "abc",
         Kept,

@@ -4,13 +4,15 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Writes, entries and copies of a slot whose owner changes: nothing is stale afterwards.</summary>
+/// <summary>
+/// Tests writes, entries and near-cache entries of a slot whose owner changes. Nothing may be stale afterwards.
+/// </summary>
 public sealed class MovingSlotTests
 {
     private static readonly GroupOptions Hot = ChangingCluster.Group(hotReads: 0);
     private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
 
-    /// <summary>In abc it is a's, in abcd it is d's.</summary>
+    /// <summary>A key that is owned by a in the cluster abc, and by d in abcd.</summary>
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
 
     [Fact]
@@ -71,7 +73,7 @@ public sealed class MovingSlotTests
     [Fact]
     public void Writes_RedirectedHere_DoNotHoldUpAChange() => ChangingCluster.Run("abc", Kept, async cluster =>
     {
-        // Two members that each take the other for the owner: there is always one such write under way.
+        // Two members each consider the other the owner, so that a redirected write is always in flight.
         cluster.Start("d", "abcd");
         cluster.Transport.BeforeReply = async (_, request) =>
         {
@@ -139,7 +141,8 @@ public sealed class MovingSlotTests
             await cluster.GetAsync('b', Key);
             int calls = cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get);
             (await cluster.GetAsync('b', Key)).ShouldBe("one");
-            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get).ShouldBe(calls, "from a copy");
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("d"), PeerOperation.Get)
+                .ShouldBe(calls, "served from the near cache");
 
             await cluster.SetAsync('c', Key, "two");
 

@@ -4,7 +4,9 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Entries move although tombstones or a backlog have had no room (R6, R8).</summary>
+/// <summary>
+/// Entries are migrated and handed off even after the tombstone queue or a hint queue has overflowed.
+/// </summary>
 public sealed class OverflowTests
 {
     [Theory]
@@ -103,7 +105,7 @@ public sealed class OverflowTests
             cluster.Transport.BeforeDelivery = (_, request) =>
                 request.Items.Any(item => item.Key == key) ? Refuse(request) : default;
             await HealAsync(cluster);
-            await cluster.PassAsync(20_000);   // the load expires while it is on its way
+            await cluster.PassAsync(20_000); // the loaded entry expires while it is in flight
 
             cluster.Transport.BeforeDelivery = null;
             await cluster.PassAsync(20_000);
@@ -144,12 +146,14 @@ public sealed class OverflowTests
         });
 
     private static ValueTask Refuse(PeerRequest request) => request.Operation is PeerOperation.Replicate
-        ? throw new PeerException(PeerFailure.Busy, "It has no room.")
+        ? throw new PeerException(PeerFailure.Busy, "The member is out of space.")
         : default;
 
     private static CacheKey KeyOfB() => $"{{{ChangingCluster.KeyOf(("ab", 'b'))}}} and all that begin so share a slot";
 
-    /// <summary>Removes more keys than the node has room for tombstones; all in the slot of one key, if it is given.
+    /// <summary>
+    /// Removes more keys than the node can store tombstones for. If <paramref name="beside"/> is given, all keys are in
+    /// its slot.
     /// </summary>
     private static async Task FloodAsync(ChangingCluster cluster, char name, CacheKey? beside = null)
     {
@@ -157,7 +161,7 @@ public sealed class OverflowTests
         cluster.On(name).Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
     }
 
-    /// <summary>Fills it with ever shorter keys, until no further one fits.</summary>
+    /// <summary>Fills the hint queue with ever shorter keys until no more fit.</summary>
     private static async Task OverflowBacklogAsync(ChangingCluster cluster, CacheKey beside)
     {
         foreach (int length in (int[])[60_000, 1000, 0])

@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A member that becomes a replica gets what was written before (R9).</summary>
+/// <summary>A member that becomes a replica receives the entries that were written earlier.</summary>
 public sealed class ReplicaFillTests
 {
     private const int Count = 500;

@@ -2,7 +2,8 @@ using Pinyon.Cluster;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>What is kept twice survives the loss of one member after the other, if there is time in between (R9).
+/// <summary>
+/// Replicated entries survive the loss of one member after another, if there is time to recover in between.
 /// </summary>
 public sealed class ReplicaRecoveryTests
 {
@@ -80,7 +81,10 @@ public sealed class ReplicaRecoveryTests
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
         await cluster.SetAsync('a', key, "kept");
-        var write = new ReplicaWrite(key, (await cluster.On('a').GetIfPresentAsync(key))!.Value.Version) { IsFallbackWrite = true };
+        var write = new ReplicaWrite(key, (await cluster.On('a').GetIfPresentAsync(key))!.Value.Version)
+        {
+            IsFallbackWrite = true,
+        };
 
         await cluster['c'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Replicas.Sender
             .SendHintsAsync(cluster['c'].View.FindLink("a")!, [write]);
@@ -121,7 +125,7 @@ public sealed class ReplicaRecoveryTests
         }
     });
 
-    // With gossip, a member that starts again is another one by its instance, and may ask before the others know it.
+    // With gossip, a restarted member has a new run ID, and may request its slots before the others know it.
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -145,7 +149,7 @@ public sealed class ReplicaRecoveryTests
         await ShouldHaveAsync(cluster, "abc", written);
     });
 
-    // The others may learn of a new member later than it asks them for its slots.
+    // A new member's request for its slots may reach the others before the view change does.
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -260,7 +264,8 @@ public sealed class ReplicaRecoveryTests
             await ShouldHaveAsync(cluster, "abc", written);
         });
 
-    // The one that returns first has nothing, and comes before the others in the order of many slots of the second one.
+    // The node that returns first is empty, but precedes the surviving nodes in the preference list of many of the
+    // second node's slots.
     [Theory]
     [InlineData("cd", true, 100, true)]
     [InlineData("cd", true, 100, false)]
@@ -294,7 +299,7 @@ public sealed class ReplicaRecoveryTests
             await ShouldHaveAsync(cluster, others + killed[0], written);
         });
 
-    // What the next member in the order of its slots has written or kept for it would go with that one.
+    // The leaving node is the fallback or replica for the lost node's slots, so those entries would otherwise be lost.
     [Theory]
     [InlineData("ab", false)]
     [InlineData("ba", false)]

@@ -3,7 +3,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>What happens in the moment in which a lost owner answers again (R6, R8).</summary>
+/// <summary>Tests the moment in which a lost owner becomes reachable again.</summary>
 public sealed class ReturningOwnerTests
 {
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("ab", 'b'));
@@ -13,7 +13,8 @@ public sealed class ReturningOwnerTests
     {
         await cluster.SetAsync('a', Key, "instead");
         cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(request is { Operation: PeerOperation.MigrateSlots, Items: [{ ExpectedVersion: > 0 }] } ? 400 : 0);
+            await cluster.PassAsync(
+                request is { Operation: PeerOperation.MigrateSlots, Items: [{ ExpectedVersion: > 0 }] } ? 400 : 0);
         cluster.Transport.BeforeReply = async (to, request) =>
         {
             if (to.Name is not "b" || request.Operation is not PeerOperation.Replicate) return;

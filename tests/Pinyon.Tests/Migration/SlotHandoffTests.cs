@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Entries go with their slots when members join, leave and start anew (R7).</summary>
+/// <summary>Entries migrate with their slots when members join, leave and restart.</summary>
 public sealed class SlotHandoffTests
 {
     private const int Count = 2_000;
@@ -41,7 +41,7 @@ public sealed class SlotHandoffTests
             WaitForJoin = true,
         });
 
-        list.Set([a, b]);   // and now its source may find out that the name is taken
+        list.Set([a, b]); // the provider may now detect a name conflict
         await cluster.PassAsync(5_000);
         cluster.Transport.GetRequestCount(a, PeerOperation.ImportSlots).ShouldBe(0);
 
@@ -198,7 +198,7 @@ public sealed class SlotHandoffTests
         foreach (char name in "abcd") (await cluster.GetAsync(name, key)).ShouldBeNull();
     });
 
-    // After a split, the sides may not see all of each other at once.
+    // After a network partition, the members of the two sides may not all see each other at once.
     [Theory]
     [InlineData(200)]
     [InlineData(5)]

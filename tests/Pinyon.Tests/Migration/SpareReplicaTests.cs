@@ -3,7 +3,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A replica whose place a new member takes is released only when that one has the entries (R9).</summary>
+/// <summary>A replica that a new member replaces retains its entries until the new member has them.</summary>
 public sealed class SpareReplicaTests
 {
     [Theory]
@@ -107,7 +107,10 @@ public sealed class SpareReplicaTests
             (await cluster.GetAsync('a', key)).ShouldBeNull();
         });
 
-    /// <summary>The key is at b and a. Then c joins, comes before a in its order, and gets no entries.</summary>
+    /// <summary>
+    /// Runs a test in which b and a store the key. Then c joins, precedes a in the preference list, and receives no
+    /// entries.
+    /// </summary>
     private static void Run(char nextOwner, Func<ChangingCluster, CacheKey, Task> test) =>
         ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
         {

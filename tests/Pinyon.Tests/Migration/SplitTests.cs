@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A cluster whose halves take each other for dead, write on, and meet again.</summary>
+/// <summary>Tests a cluster whose halves declare each other dead, continue to write, and then merge.</summary>
 public sealed class SplitTests
 {
     [Fact]

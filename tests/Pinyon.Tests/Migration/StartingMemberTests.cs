@@ -4,10 +4,12 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>A killed member answers again before it has found the others, and asked them for its slots (R6).</summary>
+/// <summary>
+/// Tests a restarted member that is reachable before it has found the others and requested its slots.
+/// </summary>
 public sealed class StartingMemberTests
 {
-    /// <summary>Longer than the time limit of a request; a start may take 5 s.</summary>
+    /// <summary>Longer than the request timeout. A start may take up to 5 s.</summary>
     private const int StartTime = 4_000;
 
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("abc", 'b'));
@@ -21,12 +23,14 @@ public sealed class StartingMemberTests
             var closing = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
-                if (request.Operation is PeerOperation.ImportSlots && ImportRequest.FromRequest(request).OwnerlessSlots is not null)
+                if (request.Operation is PeerOperation.ImportSlots
+                    && ImportRequest.FromRequest(request).OwnerlessSlots is not null)
                 {
                     await closing.Task;
                     hasMet |= !cluster['a'].View.States.GetSlots(SlotState.Migrated).IsEmpty;
                 }
-                else if (request.Operation is PeerOperation.MigrateSlots && !MigrationRequest.FromRequest(request).IsOffer)
+                else if (request.Operation is PeerOperation.MigrateSlots
+                    && !MigrationRequest.FromRequest(request).IsOffer)
                 {
                     closing.TrySetResult();
                     await cluster.PassAsync(100);
@@ -79,7 +83,8 @@ public sealed class StartingMemberTests
         await cluster.StopAsync('b');
         await cluster.SetAsync('a', key, "written");
         cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots ? 500 : 0);
+            await cluster.PassAsync(
+                request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots ? 500 : 0);
 
         cluster.Start("b", "ab");
 
@@ -103,7 +108,7 @@ public sealed class StartingMemberTests
         cluster['a'].Statistics.LinksDown.ShouldBe(0);
     });
 
-    // With gossip, the others hear of the new process before it asks them for its slots.
+    // With gossip, the others see the new process before it requests its slots.
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -3,7 +3,7 @@ using Pinyon.Migration.Transfer;
 
 namespace Pinyon.Tests.Migration;
 
-/// <summary>Work in rounds, and the pauses between them.</summary>
+/// <summary>Tests the rounds of background work and the backoff between them.</summary>
 public sealed class WorkLoopTests
 {
     [Fact]
@@ -34,7 +34,9 @@ public sealed class WorkLoopTests
         loop.Wake(() =>
         {
             rounds.Add((cluster.Time.Elapsed - before).TotalMilliseconds);
-            return rounds.Count < 6 ? throw new InvalidOperationException("odd") : Task.FromResult(WorkRoundResult.Done);
+            return rounds.Count < 6
+                ? throw new InvalidOperationException("odd")
+                : Task.FromResult(WorkRoundResult.Done);
         });
         await loop.WhenIdle;
 
@@ -45,9 +47,10 @@ public sealed class WorkLoopTests
     public void Wake_DuringAPause_EndsIt() => Run(async (cluster, loop) =>
     {
         int rounds = 0;
-        Func<Task<WorkRoundResult>> work = () => Task.FromResult(++rounds < 5 ? WorkRoundResult.RetryLater : WorkRoundResult.Done);
+        Func<Task<WorkRoundResult>> work = () =>
+            Task.FromResult(++rounds < 5 ? WorkRoundResult.RetryLater : WorkRoundResult.Done);
         loop.Wake(work);
-        await cluster.PassAsync(360);   // 350 ms after the first round comes the fourth one, and a pause of 400 ms
+        await cluster.PassAsync(360); // the fourth round starts 350 ms after the first, followed by a backoff of 400 ms
         rounds.ShouldBe(4);
 
         loop.Wake(work);

@@ -6,7 +6,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4, what a holder keeps, and when it is good.</summary>
+/// <summary>Tests which entries the near cache stores and how long they are valid.</summary>
 public sealed class CopyCacheTests : IDisposable
 {
     private const ulong Ring = 1;
@@ -109,7 +109,7 @@ public sealed class CopyCacheTests : IDisposable
         _copies.Statistics.Entries.ShouldBeInRange(20, 250);
         (_copies.Statistics.Entries + _copies.Statistics.Evicted).ShouldBe(2000);
         Keep("large", new string('x', 9 << 10), lease);
-        Reads("large", lease).ShouldBeFalse("no copy takes more than a sixteenth");
+        Reads("large", lease).ShouldBeFalse("no entry may take more than a sixteenth of the near cache");
     }
 
     [Fact]
@@ -151,10 +151,10 @@ public sealed class CopyCacheTests : IDisposable
         HeldLease lease = Lease(7);
         _copies.InvalidateAll();
         long first = _copies.LastInvalidation;
-        Keep("k", "v", lease, asked: first);   // asked after the first had counted itself
+        Keep("k", "v", lease, asked: first); // requested after the first invalidation was counted
 
         _copies.InvalidateAll();
-        _copies.InvalidateUpTo(first);   // what the first still has to do
+        _copies.InvalidateUpTo(first); // the remaining step of the first invalidation
 
         Reads("k", lease).ShouldBeFalse();
     }

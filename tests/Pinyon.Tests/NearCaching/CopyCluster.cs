@@ -6,7 +6,7 @@ using Pinyon.Tests.Operations;
 namespace Pinyon.Tests.NearCaching;
 
 /// <summary>
-/// An owner <c>a</c> and holders <c>b</c> and <c>c</c>, in virtual time; every key that is read is hot.
+/// An owner <c>a</c> and lease holders <c>b</c> and <c>c</c>, in virtual time. Every key that is read is hot.
 /// </summary>
 internal sealed class CopyCluster : IAsyncDisposable
 {
@@ -32,7 +32,7 @@ internal sealed class CopyCluster : IAsyncDisposable
 
     public InProcessTransport Transport { get; }
 
-    /// <summary>Called whenever <c>a</c> looks at its clock: between any two steps that depend on time.</summary>
+    /// <summary>Called whenever <c>a</c> reads its clock, which is between any two steps that depend on time.</summary>
     public Action? OwnerLooksAtClock { get; set; }
 
     /// <summary>A key that <c>a</c> owns.</summary>
@@ -47,7 +47,7 @@ internal sealed class CopyCluster : IAsyncDisposable
         .Select(i => new CacheKey($"{prefix}-{i}"))
         .First(key => _nodes['a'].GetOwner(key).Name == "a");
 
-    /// <summary>Starts a node in the place of the one with that name, as a process that was started anew.</summary>
+    /// <summary>Starts a node, replacing the one with the same name as a restart would.</summary>
     public void Start(char name)
     {
         Member member = TestCluster.MemberNamed($"{name}");
@@ -82,16 +82,16 @@ internal sealed class CopyCluster : IAsyncDisposable
         .SetAsync(key ?? Key, new CacheValue(Encoding.ASCII.GetBytes(value), TimeToLive: timeToLive), Cancellation)
         .AsTask();
 
-    /// <summary>Reads it and holds a copy of it from then on.</summary>
+    /// <summary>Reads a key through a node, so that the node's near cache contains it.</summary>
     public async Task CopyAsync(char name, CacheKey? key = null)
     {
         await GetAsync(name, key);
         int before = Calls('a', PeerOperation.Get);
         await GetAsync(name, key);
-        Calls('a', PeerOperation.Get).ShouldBe(before, $"{name} has a copy");
+        Calls('a', PeerOperation.Get).ShouldBe(before, $"{name} has a near-cache entry");
     }
 
-    /// <summary>Whether a node answers a get without asking the owner.</summary>
+    /// <summary>Returns whether a node serves a get without calling the owner.</summary>
     public async Task<bool> AnswersFromACopyAsync(char name, CacheKey? key = null)
     {
         int before = Calls('a', PeerOperation.Get);
@@ -99,14 +99,16 @@ internal sealed class CopyCluster : IAsyncDisposable
         return Calls('a', PeerOperation.Get) == before;
     }
 
-    /// <summary>Whether it would, without asking the owner.</summary>
+    /// <summary>
+    /// Returns whether the node's near cache has a valid entry for <see cref="Key"/>. Never calls the owner.
+    /// </summary>
     public bool HasCopy(char name) => _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!.TryRead(
         _nodes[name].View, _nodes[name].View.FindLink("a")!, Key, out _);
 
     public int Calls(char name, PeerOperation operation) =>
         Transport.GetRequestCount(TestCluster.MemberNamed($"{name}"), operation);
 
-    /// <summary>Lets no answer to such a request leave until the result is completed.</summary>
+    /// <summary>Holds back the replies to an operation until the result is completed.</summary>
     public TaskCompletionSource HoldReplies(PeerOperation operation)
     {
         var gate = new TaskCompletionSource();
@@ -115,7 +117,7 @@ internal sealed class CopyCluster : IAsyncDisposable
         return gate;
     }
 
-    /// <summary>Lets no such request arrive until the result is completed.</summary>
+    /// <summary>Holds back the requests of an operation until the result is completed.</summary>
     public TaskCompletionSource HoldRequests(PeerOperation operation)
     {
         var gate = new TaskCompletionSource();
@@ -126,11 +128,11 @@ internal sealed class CopyCluster : IAsyncDisposable
 
     public void Set(char name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed($"{name}"), link);
 
-    /// <summary>Runs a test in which time goes on by itself while every task waits.</summary>
+    /// <summary>Runs a test in which time advances automatically whenever every task is waiting.</summary>
     public void Run(Func<Task> test) => VirtualTimeContext.Run(Time, TimeSpan.FromMinutes(1), async () =>
     {
         await test();
-        await DisposeAsync();   // while time goes on: nodes end what they have under way
+        await DisposeAsync(); // dispose while time still advances, so that nodes can finish their work
     });
 
     public Task PassAsync(double milliseconds) => Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time);

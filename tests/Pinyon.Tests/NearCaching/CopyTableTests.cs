@@ -3,7 +3,9 @@ using Pinyon.NearCaching;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4 at the owner: which holders a write revokes, and which requests are granted a copy.</summary>
+/// <summary>
+/// Tests the owner's tracking: which lease holders a write must invalidate, and which gets may be near-cached.
+/// </summary>
 public sealed class CopyTableTests
 {
     private const ulong Key = 0xABCD;
@@ -30,7 +32,7 @@ public sealed class CopyTableTests
         Grant(B, now: 100);
         ulong first = _table.BeginWrite(Key, now: 200);
         ulong second = _table.BeginWrite(Key, now: 200);
-        second.ShouldBe(first, "no holder was revoked yet");
+        second.ShouldBe(first, "no lease holder was invalidated yet");
 
         GrantOften(B).ShouldBeFalse();
         _table.EndWrite(Key, first);
@@ -71,7 +73,7 @@ public sealed class CopyTableTests
         Grant(B, now: 100).ShouldBeTrue();
 
         Grant(C, now: 10_500, isHot: false).ShouldBeFalse();
-        Grant(B, now: 10_500, isHot: false).ShouldBeTrue("its copy hides its reads from the rates");
+        Grant(B, now: 10_500, isHot: false).ShouldBeTrue("near-cache hits are not counted in the owner's read rates");
         Grant(B, now: 30_000, isHot: false).ShouldBeFalse("it has not read for long");
     }
 
@@ -96,7 +98,8 @@ public sealed class CopyTableTests
 
         bool[] granted = [.. Enumerable.Range(2, 4).Select(now => Grant(B, now))];
 
-        // Two reads before the write, which costs one and one for each holder; two more bring it above zero.
+        // Two reads precede the write, which costs one read plus one per lease holder. Two more make the balance
+        // positive.
         granted.ShouldBe([false, true, true, true]);
     }
 
@@ -110,7 +113,7 @@ public sealed class CopyTableTests
         }
 
         table.TryGrant(10, B, isHot: true, now: 5000).ShouldBeFalse();
-        table.TryGrant(9, C, isHot: true, now: 5000).ShouldBeTrue("known keys can have further holders");
+        table.TryGrant(9, C, isHot: true, now: 5000).ShouldBeTrue("tracked keys can have more lease holders");
         table.BeginWrite(10, now: 5000).ShouldBe(0ul);
         table.EndWrite(10, invalidatedHolders: 0);
         table.TryGrant(10, B, isHot: true, now: 16_000).ShouldBeTrue();

@@ -3,7 +3,9 @@ using Pinyon.NearCaching;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4, the end of a write: which holders remain, and that copies are granted again.</summary>
+/// <summary>
+/// Tests the end of a write: which lease holders stay tracked, and that near caching is granted again.
+/// </summary>
 public sealed class CopyWriteTests
 {
     private const ulong Holder = 2;
@@ -12,7 +14,7 @@ public sealed class CopyWriteTests
     private readonly TrackingTable _table = new(bytes: 100 * TrackingTable.BytesPerRecord);
 
     [Theory]
-    [InlineData(true, Holder)]   // some may have missed it: the next write revokes there too
+    [InlineData(true, Holder)] // the lease holder may have missed the invalidation, so the next write repeats it
     [InlineData(false, 0ul)]
     public void Write_GivenUpOrApplied_LeavesThoseWhoWereNotTold(bool isGivenUp, ulong holders)
     {

@@ -4,7 +4,7 @@ using Pinyon.NearCaching;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4, what a holder makes of a reply, whatever its owner says.</summary>
+/// <summary>Tests how a lease holder processes any reply of an owner.</summary>
 public sealed class GroupCopiesTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new();
@@ -13,13 +13,13 @@ public sealed class GroupCopiesTests : IAsyncDisposable
 
     [Theory]
     [InlineData(1000, 0, 10_000, 989, true)]
-    [InlineData(1000, 0, 10_000, 990, false)]   // the lease is over
+    [InlineData(1000, 0, 10_000, 990, false)] // the lease has expired
     [InlineData(1000, 400, 10_000, 399, true)]
-    [InlineData(1000, 400, 10_000, 400, false)]   // the entry is
+    [InlineData(1000, 400, 10_000, 400, false)] // the entry has expired
     [InlineData(1000, 0, 300, 299, true)]
-    [InlineData(1000, 0, 300, 300, false)]   // the copy is
-    [InlineData(1000, 0, 0, 0, false)]   // no copy was granted
-    [InlineData(0, 0, 10_000, 0, false)]   // no lease was
+    [InlineData(1000, 0, 300, 300, false)] // the near-cache grant has expired
+    [InlineData(1000, 0, 0, 0, false)] // near caching was not granted
+    [InlineData(0, 0, 10_000, 0, false)] // no lease was granted
     public void Copy_AtAMoment_IsGoodOrNot(
         long leaseTime, long timeToLive, long copyFor, int elapsed, bool isGood)
     {
@@ -118,9 +118,13 @@ public sealed class GroupCopiesTests : IAsyncDisposable
         var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: false, NotAfter: 0);
         NearCacheRequest sent = Held.PrepareRequest(View, Owner, ref header);
         _cluster.Advance(underWay);
-        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive) { NearCacheMilliseconds = copyFor };
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive)
+        {
+            NearCacheMilliseconds = copyFor,
+        };
         var request = new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [Item]);
-        Held.ProcessReply(sent, Owner, request, new PeerReply(header.RingChecksum + otherRing, 0, [result], lease, leaseTime));
+        Held.ProcessReply(
+            sent, Owner, request, new PeerReply(header.RingChecksum + otherRing, 0, [result], lease, leaseTime));
     }
 
     private bool Reads(out PeerResult copy) =>

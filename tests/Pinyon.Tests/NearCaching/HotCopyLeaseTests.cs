@@ -5,7 +5,7 @@ using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4: one lease for each pair of members, and how long its copies are valid.</summary>
+/// <summary>Tests the read lease of each pair of members, and how long its near-cache entries are valid.</summary>
 public sealed class HotCopyLeaseTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new();
@@ -130,7 +130,11 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
     public void Lease_AtItsOwner_IsCountedFromAnswering()
     {
         ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
 
@@ -187,7 +191,11 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         });
         await cluster.On('a').GetAsync(cluster.Key, Cancellation);
         cluster.Advance(1000);
-        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
+        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
         PeerItem[] items = [new(cluster.Key)];
 
         PeerReply reply = await cluster['a'].Handler.HandleAsync(
@@ -206,7 +214,9 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         PeerReply refused = await AskOwnerAsync(
             PeerOperation.Get,
             new PeerItem(_cluster.Key),
-            header => isFinal ? header with { IsFinal = true } : header with { RingChecksum = header.RingChecksum + 1 });
+            header => isFinal
+                ? header with { IsFinal = true }
+                : header with { RingChecksum = header.RingChecksum + 1 });
         PeerReply granted = await AskOwnerAsync(PeerOperation.Get, new PeerItem(_cluster.Key), header => header);
 
         (refused.LeaseId, refused.LeaseMilliseconds, refused.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
@@ -250,7 +260,8 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
         _cluster.Advance(400);
         await _cluster.GetAsync('b', other);
 
-        (await _cluster.GetAsync('b')).ShouldBeNull("the new owner knows nothing of the copy, and of no holder");
+        (await _cluster.GetAsync('b'))
+            .ShouldBeNull("the new owner tracks neither the near-cache entry nor its lease holder");
     }
 
     [Fact]
@@ -267,7 +278,11 @@ public sealed class HotCopyLeaseTests : IAsyncDisposable
     private async Task<PeerReply> AskOwnerAsync(
         PeerOperation operation, PeerItem item, Func<PeerHeader, PeerHeader> change)
     {
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0) { LeaseHolder = "b", RequestsLease = true };
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
         return await _cluster['a'].Handler.HandleAsync(
             new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, change(header), [item]), Cancellation);
     }

@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4: an update revokes copies before it is applied, as every write does.</summary>
+/// <summary>An update invalidates near-cache entries before it is applied, like every write.</summary>
 public sealed class HotCopyUpdateTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new();

@@ -5,7 +5,8 @@ using Pinyon.Timing;
 namespace Pinyon.Tests.NearCaching;
 
 /// <summary>
-/// R4: a write stops granting, revokes or waits, applies and acknowledges, with any messages in flight.
+/// A write blocks grants, invalidates near caches or waits for their leases, and only then is applied and acknowledged,
+/// whichever messages are in flight.
 /// </summary>
 public sealed class HotCopyWriteTests : IAsyncDisposable
 {
@@ -24,8 +25,8 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
 
         Task set = _cluster.SetAsync(writer, "new");
 
-        set.IsCompleted.ShouldBeFalse("acknowledged while copies may be read");
-        (await _cluster.GetAsync('a')).ShouldBe("old", "applied while copies may be read");
+        set.IsCompleted.ShouldBeFalse("acknowledged while near-cache entries may be read");
+        (await _cluster.GetAsync('a')).ShouldBe("old", "applied while near-cache entries may be read");
         revoke.SetResult();
         await set;
         await ShouldReadEverywhereAsync("new");
@@ -87,7 +88,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
 
         _cluster['a'].Handler.OnWatermarksReceived(new GroupWatermarks(PinyonNodeOptions.DefaultGroup, floor, 0, []));
 
-        (await _cluster.GetAsync('a')).ShouldBe("old", "hidden while copies may be read");
+        (await _cluster.GetAsync('a')).ShouldBe("old", "cleared while near-cache entries may be read");
         revoke.SetResult();
         await _cluster.PassAsync(10);
         await ShouldReadEverywhereAsync(null);
@@ -100,7 +101,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         TaskCompletionSource revoked = _cluster.HoldReplies(PeerOperation.Invalidate);
 
         Task set = _cluster.SetAsync('a', "new");
-        (await _cluster.GetAsync('b')).ShouldBe("old", "its copy was revoked, so it asks the owner");
+        (await _cluster.GetAsync('b')).ShouldBe("old", "its near-cache entry was invalidated, so it calls the owner");
         bool hadCopy = await _cluster.AnswersFromACopyAsync('b');
         revoked.SetResult();
         await set;
@@ -112,8 +113,8 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     [Fact]
     public async Task Set_InTheMiddleOfAGet_LeavesNoCopyOfWhatWasBefore()
     {
-        // At every place in turn where the owner looks at the clock while it answers: that is before and after it
-        // notes the holder, and before and after it reads the store.
+        // Interrupt the get at each of the owner's clock reads in turn. Those are before and after the owner records
+        // the lease holder, and before and after it reads the store.
         int interrupted = 0;
         for (int look = 1; look <= 12; look++)
         {
@@ -134,7 +135,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
             _cluster.OwnerLooksAtClock = null;
             await (looksLeft > 0 ? _cluster.SetAsync('a', "new", key: key) : set);
 
-            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"written at look {look}");
+            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"written at clock read {look}");
         }
 
         interrupted.ShouldBeGreaterThan(3);
@@ -142,7 +143,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
 
     [Theory]
     [InlineData('a', 0)]
-    [InlineData('a', 4)]   // so many that one more is granted a copy, whatever the write costs
+    [InlineData('a', 4)] // enough reads that the next one is granted near caching, whatever the write costs
     [InlineData('c', 4)]
     public async Task Get_InTheMiddleOfASet_LeavesNoCopyOfWhatWasBefore(char writer, int reads)
     {
@@ -171,7 +172,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
             _cluster.OwnerLooksAtClock = null;
             await get;
 
-            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"read at look {look}");
+            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"read at clock read {look}");
         }
 
         interrupted.ShouldBeGreaterThan(1);
@@ -185,7 +186,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
         Task<string?> get = _cluster.GetAsync('b');
 
         await _cluster.SetAsync('a', "new");
-        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBe(1, "the grant in flight counts as a holder");
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBe(1, "the grant in flight counts as a lease holder");
         answer.SetResult();
 
         (await get).ShouldBe("old", "it began before the write");
@@ -195,7 +196,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     [Fact]
     public async Task Get_WhileAnotherOfItsKeyIsUnderWay_IsSentOfItsOwn()
     {
-        // R3: the first one has read already, and what it read is overwritten before the second one begins.
+        // The first get has already read the value, which is overwritten before the second get starts.
         await _cluster.SetAsync('a', "old");
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
         Task<string?> first = _cluster.GetAsync('b');
@@ -225,7 +226,7 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
             waited++;
         }
 
-        answeredOld.ShouldBeInRange(900, waited - 1, "its own clock ends its copy before the write is applied");
+        answeredOld.ShouldBeInRange(900, waited - 1, "its near-cache entry expires before the write is applied");
         waited.ShouldBeInRange(1000, 1400, "a lease, and a third for the answer");
         _cluster['a'].Statistics.LeaseWaits.ShouldBe(1);
         _cluster.Set('b', InProcessLinkState.Up);
@@ -316,8 +317,8 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     [Fact]
     public void Set_BehindACallThatIsSlow_CountsItsThirdOfALeaseFromItsComing() => _cluster.Run(async () =>
     {
-        // The first key is revoked at the holder just in time. The holder renews its lease and never answers for the
-        // second key.
+        // The first key is invalidated at the lease holder just in time. The lease holder then renews its lease and
+        // never replies for the second key.
         CacheKey[] keys = [.. Enumerable.Range(0, 2).Select(i => _cluster.KeyOf($"behind{i}"))];
         foreach (CacheKey key in keys)
         {
@@ -342,7 +343,11 @@ public sealed class HotCopyWriteTests : IAsyncDisposable
     private PeerRequest GetOf(CacheKey key) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0) { LeaseHolder = "b", RequestsLease = true },
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        },
         [new PeerItem(key)]);
 
     private async Task CopyEverywhereAsync()

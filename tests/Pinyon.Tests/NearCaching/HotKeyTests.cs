@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4: copies are for keys that are hot at their owner.</summary>
+/// <summary>Only keys that are hot at their owner are near-cached.</summary>
 public sealed class HotKeyTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup });
@@ -27,7 +27,7 @@ public sealed class HotKeyTests : IAsyncDisposable
 
         (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
         (await _cluster.AnswersFromACopyAsync('b', cold)).ShouldBeFalse();
-        _cluster.Calls('a', PeerOperation.Get).ShouldBeLessThan(3000, "copied after a second or two");
+        _cluster.Calls('a', PeerOperation.Get).ShouldBeLessThan(3000, "near-cached after a second or two");
         _cluster.CopiesOn('b').Entries.ShouldBe(1);
         _cluster.CopiesOn('b').Hits.ShouldBeGreaterThan(2000);
         _cluster.CopiesOn('b').Gets.ShouldBeGreaterThanOrEqualTo(_cluster.CopiesOn('b').Hits);
@@ -79,6 +79,6 @@ public sealed class HotKeyTests : IAsyncDisposable
         (await cluster.AnswersFromACopyAsync('b')).ShouldBeFalse();
         cluster.CopiesOn('b').ShouldBe(default);
         KeyExplanation told = await cluster.On('b').ExplainAsync(cluster.Key, Cancellation);
-        told.IsHot.ShouldBeTrue("it would have copies");
+        told.IsHot.ShouldBeTrue("the key would be near-cached");
     }
 }

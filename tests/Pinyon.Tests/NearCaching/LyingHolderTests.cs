@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>R4, how an owner handles a member's header and items with any content.</summary>
+/// <summary>Tests how an owner handles arbitrary headers and items from a lease holder.</summary>
 public sealed class LyingHolderTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new();
@@ -68,7 +68,7 @@ public sealed class LyingHolderTests : IAsyncDisposable
         await _cluster['a'].Handler.HandleAsync(
             get with { Operation = PeerOperation.Set, Header = header, Items = [item] }, Cancellation);
 
-        foreach (char node in "abcabc")   // the second time from copies
+        foreach (char node in "abcabc") // the second time from the near cache
         {
             CacheEntry? entry = await _cluster.On(node).GetIfPresentAsync(_cluster.Key, Cancellation);
             entry.ShouldNotBeNull().TimeToLive.ShouldNotBeNull().ShouldBeGreaterThan(TimeSpan.FromDays(365));
@@ -108,7 +108,11 @@ public sealed class LyingHolderTests : IAsyncDisposable
     private PeerRequest Request(string holder) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0) { LeaseHolder = holder, RequestsLease = true },
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        {
+            LeaseHolder = holder,
+            RequestsLease = true,
+        },
         [new PeerItem(_cluster.Key)]);
 
     private ValueTask<PeerReply> GetAsync(string holder) =>

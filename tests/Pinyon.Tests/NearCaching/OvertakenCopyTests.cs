@@ -4,7 +4,9 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.NearCaching;
 
-/// <summary>A load does not wait for holders, but still ends the copies of the value that it replaces (R4).</summary>
+/// <summary>
+/// A load does not wait for lease holders, but still invalidates the near-cache entries of the value that it replaces.
+/// </summary>
 public sealed class OvertakenCopyTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();
@@ -28,7 +30,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         await LoadAsync("one");
         await _cluster.CopyAsync('b');
         await EvictAsync();
-        (await _cluster.GetAsync('b')).ShouldBe("one", "evicting is no reason to end a copy");
+        (await _cluster.GetAsync('b')).ShouldBe("one", "eviction does not invalidate near-cache entries");
 
         await LoadAsync(text);
 
@@ -67,7 +69,7 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         await ReadForAsync(400);
         while (_cluster['a'].Statistics.LeaseWaits == 0)
         {
-            await Task.Yield();   // the owner's own thread gives the holder up, at a moment of real time
+            await Task.Yield(); // the owner gives up on the lease holder on another thread, in real time
         }
 
         await ReadForAsync(1400);
@@ -95,7 +97,9 @@ public sealed class OvertakenCopyTests : IAsyncDisposable
         (loaded is null ? null : ScriptedLoader.TextOf(loaded)).ShouldBe(text);
     }
 
-    /// <summary>Reads the copy continuously, so that its lease is renewed while its owner allows it.</summary>
+    /// <summary>
+    /// Reads the near-cache entry continuously, so that its lease is renewed as long as the owner allows it.
+    /// </summary>
     private async Task ReadForAsync(int milliseconds)
     {
         for (int i = 0; i < milliseconds; i += 100)

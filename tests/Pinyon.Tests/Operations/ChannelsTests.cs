@@ -95,7 +95,8 @@ public sealed class ChannelsTests : IAsyncDisposable
         Listen("b");
 
         var fault = await Should.ThrowAsync<CacheException>(PublishAsync(PubSubService.MaxMessageBytes));
-        PeerResult answer = await _cluster["b"].Channels.ReceiveAsync(new PeerItem("news", new byte[PubSubService.MaxMessageBytes]));
+        PeerResult answer = await _cluster["b"].Channels.ReceiveAsync(
+            new PeerItem("news", new byte[PubSubService.MaxMessageBytes]));
 
         (fault.Failure, answer.Status).ShouldBe((CacheFailure.TooLarge, PeerStatus.TooLarge));
         _heard.ShouldBeEmpty();

@@ -4,7 +4,7 @@ using Pinyon.Messages;
 namespace Pinyon.Tests.Operations;
 
 /// <summary>
-/// R1: members whose lists differ still answer, in at most two calls, and never forward a request.
+/// Members with different lists still serve every request in at most two calls, and never forward a request.
 /// </summary>
 public sealed class DisagreementTests : IAsyncDisposable
 {
@@ -12,7 +12,7 @@ public sealed class DisagreementTests : IAsyncDisposable
 
     public DisagreementTests()
     {
-        // Each takes the other for the larger one, and each knows a third that the other does not know.
+        // Each member gives the other the larger weight, and each knows a third member that the other does not know.
         _cluster.Start("a", [Of("a", 1), Of("b", 4), Of("x", 1)]);
         _cluster.Start("b", [Of("a", 4), Of("b", 1), Of("y", 1)]);
     }
@@ -26,7 +26,7 @@ public sealed class DisagreementTests : IAsyncDisposable
 
         await On("a").SetAsync(key, Value, Cancellation);
 
-        // b said "yours", and a served itself, finally.
+        // b redirected to a, and a served the final request itself.
         Calls("b").ShouldBe(1);
         Calls("a").ShouldBe(0);
         On("a").Statistics.Store.Entries.ShouldBe(1);
@@ -38,7 +38,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     [Fact]
     public async Task Request_MovedToAThird_AsksItOnceAndFinally()
     {
-        // d asks c, which sends it to b, which takes another node for the owner.
+        // d calls c, which redirects to b, which considers another node the owner.
         _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
         _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
         CacheKey key = Enumerable.Range(0, 100_000).Select(i => new CacheKey($"k{i}")).First(key =>
@@ -60,7 +60,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     [Fact]
     public async Task Request_MovedToAStranger_ReachesIt()
     {
-        // b takes y for the owner of a key that a takes for b's; a has never heard of y.
+        // a considers b the owner of the key, and b considers y the owner. a does not know y.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
 
@@ -97,7 +97,7 @@ public sealed class DisagreementTests : IAsyncDisposable
     [Fact]
     public async Task Request_AskedTwice_HasOneDeadlineForBoth()
     {
-        // The first answer takes two of the three seconds; the second call may take one more, and says so in its limit.
+        // The first reply takes two of the three seconds, so the second call carries a deadline of one second.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
         List<ulong> limits = [];

@@ -6,7 +6,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Read, change and write of an entry at its owner: what stays, what comes back, what is refused.</summary>
+/// <summary>Tests atomic updates at the owner: the retained metadata, the results and the rejections.</summary>
 public sealed class EntryUpdateTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
@@ -160,7 +160,8 @@ public sealed class EntryUpdateTests : IDisposable
         ulong version = Set("41");
 
         IEnumerable<PeerUpdateKind> all = Enum.GetValues<PeerUpdateKind>();
-        foreach (PeerUpdateKind kind in all.Where(one => one is not PeerUpdateKind.Persist))   // it has no time to lose
+        // the entry has no time to live to remove
+        foreach (PeerUpdateKind kind in all.Where(one => one is not PeerUpdateKind.Persist))
         {
             var item = new PeerItem(Key) { Update = new PeerUpdate(kind) };
             PeerResult result = _entries.Apply(PeerOperation.Update, item, notAfter: version);

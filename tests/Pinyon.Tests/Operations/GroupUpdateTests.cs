@@ -140,7 +140,8 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         (await On(node).PersistAsync(_key, Cancellation)).ShouldBeFalse("it does not expire");
 
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeTrue();
-        (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBe(TimeSpan.FromSeconds(5));
+        (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull()
+            .TimeToLive.ShouldBe(TimeSpan.FromSeconds(5));
         (await On(node).PersistAsync(_key, Cancellation)).ShouldBeTrue();
         (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBeNull();
 
@@ -179,7 +180,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [Fact]
     public async Task Update_ThatWasMoved_IsAppliedOnceWhereItBelongs()
     {
-        // d takes b for the only other member, so that b owns what is c's.
+        // d knows only b, so d considers b the owner of a key that belongs to c.
         Member[] members = [.. "bd".Select(name => TestCluster.MemberNamed($"{name}"))];
         PinyonNode behind = _cluster.Start("d", members);
         CacheKey key = TestCluster.KeysOf(behind, "b").First(one => _cluster["b"].GetOwner(one).Name == "c");

@@ -10,7 +10,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>How much one piece of a scan looks at.</summary>
+/// <summary>Tests how many entries one step of a scan visits.</summary>
 public sealed class KeyScanTests : IDisposable
 {
     private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 4 << 20 });
@@ -26,7 +26,8 @@ public sealed class KeyScanTests : IDisposable
         for (int i = 0; i < 10_000; i++)
         {
             long expiresAt = i % 10 == 0 ? monotonic.Now + 1 : 0;
-            _store.Write(new CacheKey($"key-{i}").StoreKey, [], new WriteOptions(1, ExpiresAt: expiresAt), monotonic.Now);
+            _store.Write(
+                new CacheKey($"key-{i}").StoreKey, [], new WriteOptions(1, ExpiresAt: expiresAt), monotonic.Now);
         }
 
         time.Advance(TimeSpan.FromSeconds(1));

@@ -6,7 +6,7 @@ using Pinyon.Timing;
 namespace Pinyon.Tests.Operations;
 
 /// <summary>
-/// R5: a write that arrives after its own deadline is refused, with a clock that lets the sender try again.
+/// A write that arrives after its deadline is rejected. The reply carries a clock that lets the sender retry.
 /// </summary>
 public sealed class LateWriteTests : IAsyncDisposable
 {
@@ -37,7 +37,8 @@ public sealed class LateWriteTests : IAsyncDisposable
 
         reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
         reply.Clock.ShouldBeGreaterThan(held!.Header.NotAfter);
-        (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull().Value.ToArray().ShouldBe("new"u8.ToArray());
+        (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull()
+            .Value.ToArray().ShouldBe("new"u8.ToArray());
         _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
@@ -64,7 +65,7 @@ public sealed class LateWriteTests : IAsyncDisposable
     [Fact]
     public async Task Write_WhileTheOwnerHearsOfAClockFartherAhead_IsRepeatedUntilItFits()
     {
-        // d asks c, whose clock is 10 s ahead; before d asks again, c hears from b, who is 30 s ahead.
+        // d calls c, whose clock is 10 s ahead. Before d retries, c sees the clock of b, which is 30 s ahead.
         string[] names = ["b", "c", "d"];
         foreach (string name in names)
         {
@@ -116,7 +117,7 @@ public sealed class LateWriteTests : IAsyncDisposable
     [Fact]
     public async Task Write_WhoseLimitPassesWhileItIsApplied_IsStampedWithinItOrRefused()
     {
-        // The owner stands still for ten seconds, at every place in turn where it looks at the clock.
+        // Pause the owner for ten seconds at each of its clock reads in turn.
         for (int look = 1; look <= 20; look++)
         {
             var pausing = new PausingTimeProvider(TimeSpan.FromSeconds(10));
@@ -129,7 +130,8 @@ public sealed class LateWriteTests : IAsyncDisposable
                 new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem("k")]), Cancellation);
 
             PeerResult result = reply.Results[0];
-            (result.Status is PeerStatus.DeadlineExceeded || result.Version <= notAfter).ShouldBeTrue($"pause at look {look}");
+            (result.Status is PeerStatus.DeadlineExceeded || result.Version <= notAfter)
+                .ShouldBeTrue($"pause at clock read {look}");
         }
     }
 
@@ -139,7 +141,7 @@ public sealed class LateWriteTests : IAsyncDisposable
     [InlineData(PeerOperation.Delete, Condition.Always)]
     internal void Write_OverAnEntryThatIsNewerThanItsLimit_ChangesNothing(PeerOperation operation, Condition when)
     {
-        // Its version has to be above the entry's, and the limit is not.
+        // The write's version must be above the entry's version, but the deadline is below it.
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
         var clock = new HybridClock(_cluster.Time);
         var entries = new TestEntries(store, clock, new MonotonicTime(_cluster.Time));

@@ -5,7 +5,9 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Appends to long values and sets ranges of them: within the store, without a copy outside of it.</summary>
+/// <summary>
+/// Tests appends and range writes to large values, which happen inside the store without an outside copy.
+/// </summary>
 public sealed class LongChangeTests : IDisposable
 {
     private const int Long = 1_000_000;
@@ -28,9 +30,9 @@ public sealed class LongChangeTests : IDisposable
     [InlineData(Long, 70_000, 200_000)]
     [InlineData(Long, Long - 5, 10)]
     [InlineData(Long, Long + 100_000, 10)]       // a gap, which gets zeros
-    [InlineData(100, 200_000, 1)]                // short before
+    [InlineData(100, 200_000, 1)] // the old value is small
     [InlineData(0, 200_000, 1)]
-    [InlineData(65_530, 65_530, 7)]              // too long with the last byte
+    [InlineData(65_530, 65_530, 7)] // the last byte makes the value large
     public void SetRange_OfALongValue_ChangesTheseBytesAlone(int length, int offset, int count)
     {
         foreach (string[] tags in (string[][])[[], ["tree"]])
@@ -96,7 +98,7 @@ public sealed class LongChangeTests : IDisposable
     private PeerResult Change(PeerUpdateKind kind, byte[] bytes, long amount = 0) =>
         _entries.Apply(PeerOperation.Update, Item(bytes) with { Update = new PeerUpdate(kind, amount) });
 
-    /// <summary>Leaves other bytes than zeros where the next value will be.</summary>
+    /// <summary>Fills the memory that the next value will use with nonzero bytes.</summary>
     private void SoilMemory(int length)
     {
         byte[] dirt = new byte[length];

@@ -2,11 +2,12 @@ using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>A long value obeys the rules of short ones: it is returned whole, renewed, and loaded when it is gone.
+/// <summary>
+/// A large value behaves like a small one: it is returned whole, refreshed, and loaded when it is missing.
 /// </summary>
 public sealed class LongEntryTests : IAsyncDisposable
 {
-    /// <summary>Of a node's 16 MB, less than two of these may be read at once.</summary>
+    /// <summary>A 16 MB node can pin only one value of this size at a time.</summary>
     private const int Long = 1_500_000;
 
     private readonly ScriptedLoader _loader = new()
@@ -31,7 +32,7 @@ public sealed class LongEntryTests : IAsyncDisposable
         _keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(2)];
     }
 
-    /// <summary>One that asks the owner, and the owner.</summary>
+    /// <summary>A node that calls the owner, and the owner itself.</summary>
     public static TheoryData<string> Nodes => ["a", "b"];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -4,7 +4,7 @@ using Pinyon.Operations.Inbound;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Long values are read where they lie; what a reply copies of short ones is bounded.</summary>
+/// <summary>Large values are read in place, and a reply copies only a bounded amount of small values.</summary>
 public sealed class LongValueTests : IAsyncDisposable
 {
     private const int Megabyte = 1 << 20;
@@ -267,7 +267,10 @@ public sealed class LongValueTests : IAsyncDisposable
     {
         var silent = new PiecesStream(RandomBytes(Long), 60_000) { Next = new TaskCompletionSource() };
         Task<PeerReply> first = AskAsync(Set("one", silent));
-        PeerRequest patient = Set("two", new PiecesStream(RandomBytes(Long), 60_000)) with { BudgetTimeout = 3 * Second };
+        PeerRequest patient = Set("two", new PiecesStream(RandomBytes(Long), 60_000)) with
+        {
+            BudgetTimeout = 3 * Second,
+        };
         Task<PeerReply> second = AskAsync(patient);
 
         _cluster.Time.Advance(1.5 * Second);

@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Single keys of another owner.</summary>
+/// <summary>Tests single-key lookups at another member.</summary>
 public sealed class LookUpTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a", "b");

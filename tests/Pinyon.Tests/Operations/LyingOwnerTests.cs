@@ -4,7 +4,7 @@ using Pinyon.Tests.NearCaching;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>R1, R4 and R5, how a member handles an owner's reply with any content.</summary>
+/// <summary>Tests how a member handles arbitrary replies from an owner.</summary>
 public sealed class LyingOwnerTests : IAsyncDisposable
 {
     private readonly CopyCluster _cluster = new();
@@ -29,8 +29,8 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
     [Theory]
     [InlineData(0, 1000, 1000)]   // no lease
-    [InlineData(7, 0, 1000)]   // one that was never granted for any time
-    [InlineData(7, 1000, 0)]   // no copy
+    [InlineData(7, 0, 1000)] // a lease with no duration
+    [InlineData(7, 1000, 0)] // no near-cache grant
     public async Task Reply_WithoutAllThatACopyNeeds_BringsAValueAndNoCopy(ulong lease, long leaseTime, long copyFor)
     {
         AnswerFound(lease, leaseTime, copyFor);
@@ -157,7 +157,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         Calls("y").ShouldBe(1);
         await _cluster.On('b').GetManyAsync(keys, Cancellation);
 
-        Calls("y").ShouldBe(2, "of a stranger nothing is kept, whatever it grants");
+        Calls("y").ShouldBe(2, "replies of an unknown member are never near-cached");
     }
 
     [Fact]

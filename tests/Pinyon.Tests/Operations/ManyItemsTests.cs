@@ -3,7 +3,10 @@ using Pinyon.Store;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Requests of many items: what does not return a value copies none, and ends with its caller.</summary>
+/// <summary>
+/// Tests requests with many items. Requests that return no values copy none, and requests stop when their caller
+/// cancels.
+/// </summary>
 public sealed class ManyItemsTests : IAsyncDisposable
 {
     private const int Large = 2 << 20;
@@ -83,7 +86,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         (await Group.CountAsync(Token)).ShouldBe(1);
     }
 
-    // On this thread, so that what it allocates can be counted.
+    // The request must complete on this thread, so that its allocations can be counted.
     private static PeerReply AtOnce(Task<PeerReply> asked)
     {
         asked.IsCompletedSuccessfully.ShouldBeTrue();

@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Operations;
 
-/// <summary>A value that comes from elsewhere.</summary>
+/// <summary>A value that arrives in chunks, as if from another member.</summary>
 internal sealed class PiecesStream(byte[] value, int piece) : ValueStream(value.Length)
 {
     public int BreaksAt { get; init; } = int.MaxValue;

@@ -4,7 +4,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>Walks over the keys of a cluster: each key at least once, through any node.</summary>
+/// <summary>Tests scans of a cluster's keys, which return each key at least once through any node.</summary>
 public sealed class ScanTests : IAsyncDisposable
 {
     private TestCluster _cluster = TestCluster.Of("a", "b", "c");
@@ -166,7 +166,7 @@ public sealed class ScanTests : IAsyncDisposable
     public void Cursor_FromTextThatIsNone_IsRefused(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
 
     [Theory]
-    [InlineData(1, 1, false)]      // goes on where it was
+    [InlineData(1, 1, false)] // the cursor does not advance
     [InlineData(1, 2, true)]
     [InlineData(1, 0, true)]
     [InlineData(ulong.MaxValue, 1, false)]
@@ -233,7 +233,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(100_095)]   // the last entries of a piece come in the groups of the index
+    [InlineData(100_095)] // the last entries of a step are returned in whole bucket groups
     [InlineData(int.MaxValue)]
     public async Task Count_OfAsManyAsAMemberSays_IsTheirSum(int said)
     {

@@ -3,7 +3,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>A long value that begins to come, and then stops.</summary>
+/// <summary>Tests a large value whose transfer starts and then stalls.</summary>
 public sealed class StalledValueTests
 {
     [Fact]
@@ -20,7 +20,8 @@ public sealed class StalledValueTests
             RequestTimeout = TimeSpan.FromSeconds(3),
         });
         CacheKey key = TestCluster.KeysOf(node, "b").First();
-        Task<CacheEntry?> asked = node.GetGroup("default").GetAsync(key, TestContext.Current.CancellationToken).AsTask();
+        Task<CacheEntry?> asked =
+            node.GetGroup("default").GetAsync(key, TestContext.Current.CancellationToken).AsTask();
         asked.IsCompleted.ShouldBeFalse();
 
         time.Advance(TimeSpan.FromSeconds(3));

@@ -29,10 +29,10 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The group of nodes started from now on, instead of the default group.</summary>
     public IList<GroupOptions>? Groups { get; init; }
 
-    /// <summary>The limit of requests to the nodes that are started from now on.</summary>
+    /// <summary>The request timeout of the nodes that are started from now on.</summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Where the nodes that are started from now on log.</summary>
+    /// <summary>The logger factory of the nodes that are started from now on.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
     public PinyonNode this[string name] => _nodes[name];
@@ -80,7 +80,7 @@ internal sealed class TestCluster : IAsyncDisposable
         return reply.Results[0];
     }
 
-    /// <summary>Has every node find out now which members answer, as it does by itself a moment later.</summary>
+    /// <summary>Makes every node ping its members now, instead of a moment later.</summary>
     public Task PingAsync() => Task.WhenAll(
         _nodes.Values.SelectMany(node => node.View.Links).Select(link => link.AnswersNowAsync()));
 

@@ -7,7 +7,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>The entries of a group without options, as writes change them and reads find them.</summary>
+/// <summary>The entry writer and reader of a group with default options.</summary>
 internal sealed class TestEntries
 {
     private readonly EntryReader _reader;

@@ -2,9 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>
-/// R5: no write is sent again while its first copy may still arrive and overwrite later writes of others.
-/// </summary>
+/// <summary>A write is never retried while its first attempt may still arrive and overwrite later writes.</summary>
 public sealed class UnansweredWriteTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a", "b");

@@ -4,7 +4,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>R5: a conditional write without an answer may have happened, and is never repeated.</summary>
+/// <summary>A conditional write without a reply may have been applied, and is never retried.</summary>
 public sealed class UnknownOutcomeTests
 {
     [Theory]
@@ -53,7 +53,8 @@ public sealed class UnknownOutcomeTests
         var plain = new PeerItem(new CacheKey(new byte[1]));
         PeerItem conditional = plain with { When = Condition.IfAbsent };
 
-        FailureMapper.ToException(exception, PeerOperation.Set, conditional).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        FailureMapper.ToException(exception, PeerOperation.Set, conditional).Failure
+            .ShouldBe(CacheFailure.OutcomeUnknown);
         FailureMapper.ToException(exception, PeerOperation.Set, plain).Failure.ShouldBe(CacheFailure.TimedOut);
         FailureMapper.ToException(exception, PeerOperation.Get, plain).Failure.ShouldBe(CacheFailure.Busy);
     }
@@ -63,7 +64,8 @@ public sealed class UnknownOutcomeTests
     {
         var exception = new PeerException(PeerFailure.Unreachable, "b is away") { WasNeverSent = true };
 
-        FailureMapper.ToException(exception, PeerOperation.Set, new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent))
+        FailureMapper.ToException(
+                exception, PeerOperation.Set, new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent))
             .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
     }
 

@@ -4,7 +4,7 @@ using Pinyon.Operations;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>What a value becomes, byte for byte, as Redis has it.</summary>
+/// <summary>Tests that updates transform values byte for byte as Redis does.</summary>
 public sealed class ValueChangesTests
 {
     [Theory]

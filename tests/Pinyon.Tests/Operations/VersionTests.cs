@@ -5,7 +5,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
-/// <summary>R2: the owner gives every write a version above every clock that it has seen.</summary>
+/// <summary>The owner gives every write a version above every clock that it has seen.</summary>
 public sealed class VersionTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a", "b");
@@ -28,7 +28,7 @@ public sealed class VersionTests : IAsyncDisposable
     [Fact]
     public async Task Request_OfAMemberWhoseClockIsAhead_MovesTheReceiversClock()
     {
-        // c's clock runs an hour ahead; what a writes after it heard of it is newer than what c wrote.
+        // The clock of c is an hour ahead. Once a has seen that clock, its writes are newer than those of c.
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         ahead.Advance(TimeSpan.FromHours(1));
         _cluster.Start("c", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("c")], ahead);
@@ -46,7 +46,7 @@ public sealed class VersionTests : IAsyncDisposable
     [Fact]
     public async Task Reply_OfAMemberWhoseClockIsAhead_MovesTheSendersClock()
     {
-        // d only reads from c, whose clock runs an hour ahead; what d writes to itself afterwards is above it.
+        // d only reads from c, whose clock is an hour ahead. Later local writes of d must be above that clock.
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         ahead.Advance(TimeSpan.FromHours(1));
         Member[] members = [TestCluster.MemberNamed("c"), TestCluster.MemberNamed("d")];

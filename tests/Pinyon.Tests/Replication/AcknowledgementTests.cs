@@ -3,7 +3,7 @@ using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>A write is acknowledged by all that keep it, or by its owner alone (R9).</summary>
+/// <summary>A write is acknowledged either after all replicas have it, or by its owner alone.</summary>
 public sealed class AcknowledgementTests
 {
     private static readonly GroupOptions ByOwner =

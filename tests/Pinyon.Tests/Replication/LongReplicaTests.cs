@@ -4,10 +4,13 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R9 with long values: lent by the owner while they are sent, and received where they stay.</summary>
+/// <summary>
+/// Tests the replication of large values, which the owner pins while sending and the replica receives directly into its
+/// store.
+/// </summary>
 public sealed class LongReplicaTests : IAsyncDisposable
 {
-    /// <summary>Of a node's 16 MB, one of these may be lent and one received at once.</summary>
+    /// <summary>A 16 MB node can pin one value of this size and receive another at the same time.</summary>
     private const int Long = 1_500_000;
 
     private readonly ReplicaCluster _cluster = new();
@@ -47,7 +50,7 @@ public sealed class LongReplicaTests : IAsyncDisposable
     [Fact]
     public async Task Set_ByTwoOwnersThatKeepEachOthersEntries_KeepsNeitherWaitingForTheOther()
     {
-        // A node's store has no room to lend one of these and to receive another one.
+        // A node's store cannot pin one value of this size and receive another at the same time.
         const int Longer = 3 * Long;
         await using var cluster = new TestCluster { Groups = [ReplicaCluster.Group] };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
@@ -88,7 +91,7 @@ public sealed class LongReplicaTests : IAsyncDisposable
         _cluster.Run(async () =>
         {
             Task first = ReceiveAsync(keys[0], slow);
-            Task second = ReceiveAsync(keys[1], new PiecesStream(Value(2), 60_000));   // there is no room for both
+            Task second = ReceiveAsync(keys[1], new PiecesStream(Value(2), 60_000)); // both values do not fit at once
             slow.Next.SetResult();
 
             await bothSent.Task;

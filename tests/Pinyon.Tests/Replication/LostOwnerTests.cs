@@ -8,7 +8,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R5, R6 without replicas: a stand-in answers for a lost owner, and gives back what it wrote.</summary>
+/// <summary>Without replicas, a fallback serves the keys of a lost owner and later hands its writes back.</summary>
 public sealed class LostOwnerTests : IAsyncDisposable
 {
     private static readonly TimeSpan Noticed = TimeSpan.FromSeconds(1.7);
@@ -113,7 +113,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
             (await _cluster.GetAsync(node, removed)).ShouldBeNull();
         }
 
-        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull("it keeps nothing of what it has given back");
+        (await _cluster.TextAtAsync(_cluster.Replica))
+            .ShouldBeNull("the fallback drops the writes that it has handed back");
     });
 
     [Fact]
@@ -134,7 +135,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public async Task StandIn_ThatReachesTheOwner_WritesNothing()
     {
-        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray()))).ShouldBe(PeerStatus.RejectedByFallback);
+        (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray())))
+            .ShouldBe(PeerStatus.RejectedByFallback);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
 
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
@@ -146,8 +148,9 @@ public sealed class LostOwnerTests : IAsyncDisposable
     public void Link_CutBetweenACallerAndTheOwnerAlone_FailsTheWritesOfThisCaller() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));   // b stands in for a, and reaches it
-            cluster.Transport.SetLink(TestCluster.MemberNamed("c"), TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b')); // b is the fallback for a, and can reach a
+            cluster.Transport.SetLink(
+                TestCluster.MemberNamed("c"), TestCluster.MemberNamed("a"), InProcessLinkState.Refused);
 
             CacheFailure? failure = null;
             try
@@ -225,7 +228,10 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
     private async Task<PeerStatus> WriteInsteadAsync(PeerItem item)
     {
-        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue) { FallbackRank = 1 };
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue)
+        {
+            FallbackRank = 1,
+        };
         PeerReply reply = await _cluster[_cluster.Replica].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, "default", header, [item]), Cancellation);
         return reply.Results[0].Status;

@@ -5,7 +5,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R2, R5, R9: a stranger that moves one member's clock keeps no entry from the other's replica.</summary>
+/// <summary>Replication still works after an unknown member has advanced the clock of one member.</summary>
 public sealed class MovedClockTests : IAsyncDisposable
 {
     private const int Keys = 100;
@@ -20,7 +20,7 @@ public sealed class MovedClockTests : IAsyncDisposable
 
     [Theory]
     [InlineData(0)]
-    [InlineData(50)]   // a reading at the limit of one is past the limit of the other
+    [InlineData(50)] // a clock value at the limit of one member is past the limit of the other
     [InlineData(50_000)]
     public async Task Set_AfterAStrangerHasMovedAClockByADay_IsKeptByBoth(int behind)
     {
@@ -51,7 +51,7 @@ public sealed class MovedClockTests : IAsyncDisposable
         _cluster.Start("a", Members, new NodeTimeProvider(_cluster.Time));
         _cluster.Start("b", Members, new NodeTimeProvider(_cluster.Time, TimeSpan.FromMilliseconds(-behind)));
 
-        // The stranger asks both for a tiny key, with the highest clock that a believes.
+        // The unknown member requests a tiny key from both, with the highest clock value that a accepts.
         var wall = (ulong)_cluster.Time.GetUtcNow().ToUnixTimeMilliseconds() << 16;
         foreach (Member member in Members)
         {

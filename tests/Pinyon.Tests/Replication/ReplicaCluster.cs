@@ -16,8 +16,9 @@ internal sealed class ReplicaCluster : IAsyncDisposable
 
     private readonly TestCluster _cluster;
 
+    /// <summary>Starts the nodes.</summary>
     /// <param name="group">The group of all nodes.</param>
-    /// <param name="ahead">How far each node's clock is ahead of the test's.</param>
+    /// <param name="ahead">How far each node's clock is ahead of the test's clock.</param>
     public ReplicaCluster(GroupOptions? group = null, Func<string, TimeSpan>? ahead = null)
     {
         _cluster = new TestCluster { Groups = [group ?? Group] };
@@ -64,7 +65,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     /// <summary>The entry of the key at one node.</summary>
     public Task<PeerResult> KeptAtAsync(string name, CacheKey? key = null) => _cluster.KeptAtAsync(name, key ?? Key);
 
-    /// <summary>What a node knows of the key.</summary>
+    /// <summary>Returns the state of the key at one node.</summary>
     public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;
 
     public async Task<string?> GetAsync(string name, CacheKey? key = null) =>

@@ -9,7 +9,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R2, R8: how a replica merges what it receives.</summary>
+/// <summary>Tests how a replica merges the writes that it receives.</summary>
 public sealed class ReplicaEntriesTests : IDisposable
 {
     private const int Largest = 100;

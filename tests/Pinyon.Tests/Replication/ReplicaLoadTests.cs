@@ -6,7 +6,7 @@ using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R9: loaded entries reach the replicas too, and no caller waits for that.</summary>
+/// <summary>Loaded entries reach the replicas too, and no caller waits for that.</summary>
 public sealed class ReplicaLoadTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();
@@ -128,8 +128,8 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [Fact]
     public async Task Write_ThatComesToAReplica_DetachesItsFlight()
     {
-        // The replica loads, as a stand-in; what it reads at the origin may be older than what is written meanwhile,
-        // though its clock, and so the load's version, is ahead.
+        // The replica loads as a fallback. The loaded value may be older than a concurrent write, although the
+        // replica's clock, and therefore the load's version, is ahead.
         await using var cluster = new ReplicaCluster(
             ReplicaCluster.Group.With(group => group.Loader = _loader.LoadAsync),
             ahead: name => name == _cluster.Replica ? TimeSpan.FromSeconds(30) : default);
@@ -148,10 +148,10 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     public async Task Load_AtAStandIn_IsNotHandedToTheOwner()
     {
         await _cluster.SetAsync(_cluster.Owner, "written");
-        await _cluster.SendAsync(_cluster.Replica, InAnHour, value: null);   // it has lost its entry
+        await _cluster.SendAsync(_cluster.Replica, InAnHour, value: null); // the replica has lost its entry
 
         await AskAsync(_cluster.Replica, PeerOperation.Load);
-        await _cluster.DisposeAsync();   // ends what is under way
+        await _cluster.DisposeAsync(); // completes the work in flight
 
         _loader.Calls.Count.ShouldBe(1);
         _cluster.Sent(_cluster.Owner).ShouldBe(0);
@@ -181,7 +181,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         (kept.Status is PeerStatus.Found).ShouldBe(serves);
         (loaded.Status is PeerStatus.Found).ShouldBe(serves || graces);
         await _loader.WhenCalledAsync(Cancellation);
-        await _loader.WhenCalledAsync(Cancellation);   // loaded anew: because it is due, or because it is over
+        await _loader.WhenCalledAsync(Cancellation); // reloaded, because the refresh is due or the entry has expired
     }
 
     private Task<PeerReply> AskAsync(string name, PeerOperation operation, ReplicaCluster? cluster = null)

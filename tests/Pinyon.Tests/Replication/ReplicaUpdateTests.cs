@@ -4,7 +4,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R9: replicas get the entry that an update has left, not the update.</summary>
+/// <summary>Replicas receive the entry that an update produced, not the update itself.</summary>
 public sealed class ReplicaUpdateTests : IAsyncDisposable
 {
     private readonly ReplicaCluster _cluster = new();

@@ -4,7 +4,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R2, R8: higher versions at replicas, and clears while entries are in flight.</summary>
+/// <summary>Tests higher versions at replicas, and clears while entries are in flight.</summary>
 public sealed class ReplicaVersionTests : IAsyncDisposable
 {
     private readonly ReplicaCluster _cluster = new();
@@ -64,7 +64,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
 
         PeerResult older = await _cluster.SendAsync(_cluster.Replica, version: 5, "older");
 
-        older.Status.ShouldBe(PeerStatus.ConditionFailed, "busy would mean: bring it again");
+        older.Status.ShouldBe(PeerStatus.ConditionFailed, "a busy reply would make the sender retry");
     });
 
     [Theory]
@@ -118,7 +118,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [InlineData(false)]
     public async Task Clear_WhileAnEntryIsOnItsWayToAReplicaWhoseClockIsBehind_HidesItThereToo(bool isTag)
     {
-        // The owner's clock is ahead: its entry is above what the replica's clock makes of the clear.
+        // The owner's clock is ahead, so its entry is above the watermark that the replica's clock gives the clear.
         string owner = _cluster.Owner;
         await using var cluster = new ReplicaCluster(
             ahead: name => name == owner ? TimeSpan.FromMinutes(1) : TimeSpan.Zero);

@@ -5,7 +5,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R9: replicas have every acknowledged write, with all its properties.</summary>
+/// <summary>Replicas have every acknowledged write, with all of its properties.</summary>
 public sealed class ReplicaWriteTests : IAsyncDisposable
 {
     private readonly ReplicaCluster _cluster = new();

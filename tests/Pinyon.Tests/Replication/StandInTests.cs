@@ -6,7 +6,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>R6, R9: while an owner is unreachable, the first reachable replica answers reads.</summary>
+/// <summary>While an owner is unreachable, the first reachable replica serves reads.</summary>
 public sealed class StandInTests : IAsyncDisposable
 {
     private readonly ScriptedLoader _loader = new();

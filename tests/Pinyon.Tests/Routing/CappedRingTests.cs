@@ -2,7 +2,7 @@ using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;
 
-/// <summary>The dealing of exceptions gives what dealing slot by slot gives.</summary>
+/// <summary>Tests that the optimized slot assignment equals a plain slot-by-slot assignment.</summary>
 public sealed class CappedRingTests
 {
     private const int VirtualNodes = 64;
@@ -43,7 +43,8 @@ public sealed class CappedRingTests
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(30 << 20);
     }
 
-    // As CappedRing describes it: in an order that never changes, each to the first member clockwise with room.
+    // The algorithm that CappedRing describes: in a fixed order, assign each slot to the first member clockwise that is
+    // below its cap.
     private static ushort[] SlotBySlot(MembershipSnapshot members, int cap, int[] without)
     {
         var ring = new HashRing(members, VirtualNodes, MemberHash.PointOf);

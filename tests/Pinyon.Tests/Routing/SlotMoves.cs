@@ -11,7 +11,10 @@ internal readonly record struct SlotMoves(int Moved, int Unavoidable)
 {
     public double Ratio => (double)Moved / Unavoidable;
 
-    /// <summary>Each leave in turn, by dealing without the leaver (the stand-in tests hold it to a table).</summary>
+    /// <summary>
+    /// Returns the movement for each member's leave, by assigning the slots without that member. The fallback tests
+    /// check this assignment against a full table.
+    /// </summary>
     public static IEnumerable<SlotMoves> OfEveryLeave(MembershipSnapshot members)
     {
         var ring = new CappedRing(members, SlotTable.VirtualNodes, SlotTable.CapPercent);
@@ -24,7 +27,7 @@ internal readonly record struct SlotMoves(int Moved, int Unavoidable)
         }
     }
 
-    /// <summary>Between two tables, of which the smaller lacks the member.</summary>
+    /// <summary>Returns the movement between two tables, of which the smaller lacks the member.</summary>
     public static SlotMoves Between(SlotTable larger, SlotTable smaller, string member)
     {
         int moved = 0;

@@ -2,7 +2,9 @@ using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;
 
-/// <summary>What a join or a leave moves. One table without a member and one with it show both.</summary>
+/// <summary>
+/// Tests which slots a join or a leave moves. Comparing the tables with and without a member covers both.
+/// </summary>
 public sealed class SlotTableMoveTests
 {
     [Theory]

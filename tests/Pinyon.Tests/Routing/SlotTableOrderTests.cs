@@ -2,7 +2,7 @@ using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;
 
-/// <summary>The order of members behind a slot's owner (R9), for clusters of any size and weights.</summary>
+/// <summary>Tests the preference list of a slot, for clusters of any size and weights.</summary>
 public sealed class SlotTableOrderTests(ITestOutputHelper output)
 {
     private const int Ranks = 3;
@@ -40,7 +40,7 @@ public sealed class SlotTableOrderTests(ITestOutputHelper output)
         var one = new SlotTable(members);
         var other = new SlotTable(new MembershipSnapshot(shuffled));
 
-        // Asked for in another order too: ranks are found when they are first asked for.
+        // Query in another order too, because ranks are computed lazily.
         for (int slot = KeySlot.Count - 1; slot >= 0; slot--)
         {
             other.MemberAt(slot, Ranks).ShouldBeGreaterThanOrEqualTo(0);

@@ -73,7 +73,7 @@ public sealed class SlotTableReplicaTests
         found.ShouldBe(expected);
     }
 
-    // What the members would see if the slot's owner left, and then the next one, and so on.
+    // The owners that the members would compute if the slot's owner left, then the next owner, and so on.
     private static IEnumerable<string> NextOwners(SlotTable table, int slot)
     {
         while (table.Members.Members.Length > 1)

@@ -53,7 +53,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
             bestStandIn = Math.Min(bestStandIn, time.GetElapsedTime(start).TotalMilliseconds);
         }
 
-        output.WriteLine($"100 members: table {best:F2} ms, stand-ins of one member {bestStandIn:F2} ms (best of 20)");
+        output.WriteLine($"100 members: table {best:F2} ms, fallbacks of one member {bestStandIn:F2} ms (best of 20)");
     }
 
     private static IEnumerable<double> Leaves(MembershipSnapshot members) =>

@@ -37,7 +37,8 @@ public sealed class StrictUtf8Tests
 
     [Fact]
     public void GetBytes_HalfBehindAPair_NamesTheHalf() =>
-        StrictUtf8.GetValidationError("\ud83d\ude00\ude00").ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
+        StrictUtf8.GetValidationError("\ud83d\ude00\ude00")
+            .ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
 
     [Fact]
     public void GetBytes_OfNoText_IsTheCallersFault() =>

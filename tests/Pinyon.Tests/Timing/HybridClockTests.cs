@@ -78,7 +78,7 @@ public sealed class HybridClockTests
     [Fact]
     public void Next_AboveAnEntryThatIsFarAhead_RunsOnFromThere()
     {
-        // Limits of writes (R5) are read on this clock: one that stood still would let them in however late they come.
+        // Write deadlines use this clock. If it stood still, it would accept writes however late they arrive.
         var clock = new HybridClock(_time);
         ulong ahead = HybridClock.Add(clock.Now, TimeSpan.FromDays(3));
 

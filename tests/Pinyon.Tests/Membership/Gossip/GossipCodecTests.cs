@@ -19,7 +19,8 @@ public sealed class GossipCodecTests
                 RunId = ulong.MaxValue,
                 ProtocolVersion = 3,
                 Zone = "east",
-                ClientEndpoints = ImmutableSortedDictionary<string, HostPort>.Empty.Add("http", new HostPort("b.test", 8080)),
+                ClientEndpoints =
+                    ImmutableSortedDictionary<string, HostPort>.Empty.Add("http", new HostPort("b.test", 8080)),
             }, 12, "one"),
             new Rumor(new Member("drei", "c.test:1"), 0),
         ],

@@ -1,6 +1,8 @@
 namespace Pinyon.Tests.Membership.Gossip;
 
-/// <summary>How fast a death is known to all, against the figures of memberlist with the same settings.</summary>
+/// <summary>
+/// Compares the time until all members detect a death with that of memberlist under the same settings.
+/// </summary>
 public sealed class GossipDeathTests(ITestOutputHelper output)
 {
     // Measured with Go's memberlist 0.2.2: 5.8 to 6.8 s, 5.6 to 6.8 s, 8.0 to 12.0 s, 9.8 to 11.6 s.

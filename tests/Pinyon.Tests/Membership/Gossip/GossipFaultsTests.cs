@@ -3,7 +3,9 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
-/// <summary>Members among random faults: what always holds, and that all agree soon after the last fault.</summary>
+/// <summary>
+/// Tests gossip under random faults: the invariants always hold, and members converge soon after the last fault.
+/// </summary>
 public sealed class GossipFaultsTests
 {
     private const int Seeds = 60;
@@ -69,7 +71,7 @@ public sealed class GossipFaultsTests
                 (world.Duplication, world.MaxDelay) = (random.NextDouble(), 1 + random.Next(400));
                 break;
             case 2:
-                world.Passes = (from, to) => from != one || to != other;   // one way only
+                world.Passes = (from, to) => from != one || to != other; // one direction only
                 break;
             case 3:
                 int group = random.Next(1 << Count);
@@ -107,12 +109,13 @@ public sealed class GossipFaultsTests
     private static string Describe(GossipWorld world) => string.Join("; ", world.Running.Select(member =>
         $"{member}: {string.Join(' ', member.Node.Members.Select(rumor => $"{rumor.Name}={rumor.State}"))}"));
 
-    /// <summary>Notices when a member believes something older than before.</summary>
+    /// <summary>Detects when a member's record of another member goes back to an older state.</summary>
     private sealed class BeliefWatch(GossipWorld world)
     {
         private readonly Dictionary<(SimulatedMember, string), Rumor> _seen = [];
 
-        /// <returns>What is wrong; null = nothing.</returns>
+        /// <summary>Checks all members.</summary>
+        /// <returns>A description of the violation, or null if there is none.</returns>
         public string? Look()
         {
             foreach (SimulatedMember member in world.Running)

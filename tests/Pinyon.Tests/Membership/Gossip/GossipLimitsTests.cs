@@ -4,7 +4,7 @@ using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
-/// <summary>What other members can make a node remember.</summary>
+/// <summary>Tests the limits on the state that other members can make a node store.</summary>
 public sealed class GossipLimitsTests
 {
     private static readonly GossipPeer Sender = new(new HostPort("10.0.0.2", 1), "sender", 2);
@@ -96,7 +96,7 @@ public sealed class GossipLimitsTests
     [InlineData(0, 0, 200, 16)]
     public void Read_RumorWithMoreTextThanAMemberHas_IsDamaged(int accuser, int zone, int door, int doors)
     {
-        // It would fill every message that passes it on, and the memory of all members.
+        // Such a rumor would fill every message that spreads it, and the memory of all members.
         Member subject = new("subject", "10.0.0.3:1")
         {
             Zone = new string('x', zone),
@@ -110,7 +110,7 @@ public sealed class GossipLimitsTests
     [Fact]
     public void Read_RumorWithTextThatIsNoUtf8_IsDamaged()
     {
-        // Each of its bytes would be three when it is passed on.
+        // Each invalid byte would become three bytes when the rumor is encoded again.
         byte[] bytes = Write(new Rumor(new Member("subject", "10.0.0.3:1") { Zone = "east" }, 1));
         bytes.AsSpan(bytes.AsSpan().IndexOf("east"u8), 4).Fill(0xFF);
 

@@ -8,7 +8,9 @@ using Pinyon.Tests.Diagnostics;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
-/// <summary>The conformance kit over gossip, among nodes that share a clock and hear each other at once.</summary>
+/// <summary>
+/// Runs the membership conformance tests with gossip, among nodes that share a clock and have no message delay.
+/// </summary>
 public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
@@ -64,7 +66,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     protected override Task<bool> TryFailAsync(IMembershipProvider source)
     {
         _isCut = true;
-        Pass(TimeSpan.FromSeconds(3));   // longer than a ping and all that helps it
+        Pass(TimeSpan.FromSeconds(3)); // longer than a direct ping and its indirect pings
         _isCut = false;
         return Task.FromResult(true);
     }
@@ -84,7 +86,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         { null, "a member list instead of gossip" },
         { new SocketException((int)SocketError.ConnectionRefused), "Connection refused" },
         { new AuthenticationException("its certificate is not proven"), "its certificate is not proven" },
-        { new IOException("The lane ended."), "not the HTTP port, and that all members have the same secret. This" },
+        { new IOException("Disconnected."), "not the HTTP port, and that all members have the same secret. This" },
         { new SocketException((int)SocketError.TryAgain), "the host name does not resolve" },
     };
 
@@ -117,7 +119,8 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
         var rival = new Member(A.Name, "rival.test:1") { RunId = 7 };
         Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(rival, 1)] });
-        Receive(source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(rival), Subject = A.Name });
+        Receive(
+            source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(rival), Subject = A.Name });
 
         source.NameConflict.IsCancellationRequested.ShouldBeTrue();
         log.Texts.ShouldContain(text => text.Contains("rival.test"));

@@ -1,6 +1,6 @@
 namespace Pinyon.Tests.Membership.Gossip;
 
-/// <summary>Processes that come one after the other, or at once, with the same name.</summary>
+/// <summary>Tests processes that use the same name, one after the other or at the same time.</summary>
 public sealed class GossipNameTests(ITestOutputHelper output)
 {
     [Fact]
@@ -58,7 +58,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         latter.Node.ConflictingMember.ShouldBeNull();
     }
 
-    // A node that has no seed, or a dead one, cannot ask any member; but others still ping its former self.
+    // A node without a live seed cannot contact any member, but the others still ping its previous process.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -82,7 +82,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
 
         times.Sort();
         output.WriteLine($"{times[0]} / {times[times.Count / 2]} / {times[^1]} ms");
-        times[^1].ShouldBeLessThan(5_000);   // then a node goes on alone
+        times[^1].ShouldBeLessThan(5_000); // after this time a node continues alone
     }
 
     [Fact]

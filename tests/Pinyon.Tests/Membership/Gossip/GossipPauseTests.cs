@@ -71,7 +71,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
                 world.Run(10);
                 bool isWhole = side[0].StateOf(side[1].Self.Name) is not MemberState.Dead
                     && side[1].StateOf(side[0].Self.Name) is not MemberState.Dead;
-                isWhole.ShouldBeTrue($"seed {seed}, {i * 10} ms after the split");
+                isWhole.ShouldBeTrue($"seed {seed}, {i * 10} ms after the partition");
             }
         }
     }

@@ -25,35 +25,38 @@ internal sealed class GossipWorld(int seed)
     /// <summary>Share of messages that arrive twice.</summary>
     public double Duplication { get; set; }
 
-    /// <summary>A message takes up to this long, each its own time, so they overtake each other.</summary>
+    /// <summary>The max delay of a message. Each delay is random, so messages are reordered.</summary>
     public int MaxDelay { get; set; } = 2;
 
     /// <summary>Whether a message passes from one member to another.</summary>
     public Func<SimulatedMember, SimulatedMember, bool> Passes { get; set; } = static (_, _) => true;
 
-    /// <summary>Whether members read the bytes of messages; a thousand that join take them as they are.</summary>
+    /// <summary>Whether members decode the bytes of messages. A test with a thousand members skips decoding.</summary>
     public bool Reads { get; set; } = true;
 
     public long Messages { get; private set; }
 
     public long Bytes { get; private set; }
 
-    /// <summary>A number for the whole run: equal if all messages were, at the same times.</summary>
+    /// <summary>A hash of the whole run, over all messages and their times.</summary>
     public ulong Trace { get; private set; }
 
     /// <summary>An address that no process has yet.</summary>
     public HostPort NextAddress() => new($"10.0.{++_addresses >> 8}.{_addresses & 255}", 7946);
 
-    /// <summary>Has a member answer at another address too.</summary>
+    /// <summary>Makes a member reachable at a second address.</summary>
     public void Alias(HostPort address, SimulatedMember member) => _byAddress[address] = member;
 
     public SimulatedMember Start(string name, params IReadOnlyList<HostPort> seeds) =>
         Start(name, NextAddress(), seeds);
 
-    /// <param name="name">Its name.</param>
-    /// <param name="address">Its address.</param>
-    /// <param name="seeds">Where it looks for others.</param>
-    /// <param name="ahead">How far its wall clock is ahead, from which it takes its first incarnation.</param>
+    /// <summary>Starts a member.</summary>
+    /// <param name="name">The member's name.</param>
+    /// <param name="address">The member's address.</param>
+    /// <param name="seeds">The addresses through which the member joins.</param>
+    /// <param name="ahead">
+    /// How far the member's wall clock is ahead. The clock determines the first incarnation.
+    /// </param>
     public SimulatedMember Start(string name, HostPort address, IReadOnlyList<HostPort> seeds, long ahead = 0)
     {
         var self = new Member(name, address.ToString()) { RunId = (ulong)Random.NextInt64(1, long.MaxValue) };
@@ -74,14 +77,14 @@ internal sealed class GossipWorld(int seed)
         Run(5_000);
     }
 
-    /// <summary>Ends a process without a word.</summary>
+    /// <summary>Stops a process without notifying other members.</summary>
     public void Kill(SimulatedMember member)
     {
         member.IsRunning = false;
         Running.Remove(member);
     }
 
-    /// <summary>Stops a process, which finds all messages when it goes on.</summary>
+    /// <summary>Freezes a process. It receives the queued messages when it resumes.</summary>
     public void Freeze(SimulatedMember member, int time)
     {
         if (member.Frozen is not null) return;
@@ -115,8 +118,8 @@ internal sealed class GossipWorld(int seed)
         Now = end;
     }
 
-    /// <summary>Runs until a condition holds, which is looked at ten times a second.</summary>
-    /// <returns>How long it took; the limit if it did not.</returns>
+    /// <summary>Runs until a condition holds, checking it ten times a second.</summary>
+    /// <returns>The elapsed time, or the limit if the condition never held.</returns>
     public long RunUntil(Func<bool> condition, long limit)
     {
         long start = Now;

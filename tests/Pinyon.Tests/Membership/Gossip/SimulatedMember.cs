@@ -15,7 +15,7 @@ internal sealed class SimulatedMember(Member self, GossipNode node)
 
     public bool IsLeaving { get; set; }
 
-    /// <summary>What waits until the process goes on; null = it runs.</summary>
+    /// <summary>The actions that are queued while the process is frozen, or null if it is running.</summary>
     public List<Action>? Frozen { get; set; }
 
     /// <summary>How far its clock is ahead.</summary>
@@ -23,7 +23,7 @@ internal sealed class SimulatedMember(Member self, GossipNode node)
 
     public long Clock(long now) => now + Ahead;
 
-    /// <summary>What it believes of another member; null = it never heard of it.</summary>
+    /// <summary>Returns this member's view of another member's state, or null if that member is unknown.</summary>
     public MemberState? StateOf(string name) =>
         node.Members.FirstOrDefault(rumor => rumor.Name == name)?.State;
 

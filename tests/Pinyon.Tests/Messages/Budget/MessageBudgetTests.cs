@@ -3,7 +3,9 @@ using Pinyon.Messages.Budget;
 
 namespace Pinyon.Tests.Messages.Budget;
 
-/// <summary>Who gets message budget, in which order, and that it is always returned. In virtual time.</summary>
+/// <summary>
+/// Tests, in virtual time, the order in which the message budget is granted and that it is always released.
+/// </summary>
 public sealed class MessageBudgetTests
 {
     private const long Capacity = 1 << 20;
@@ -46,7 +48,7 @@ public sealed class MessageBudgetTests
         BudgetReservation holder = (await EnterAsync(Half + 1)).ShouldNotBeNull();
         Task<BudgetReservation?> large = EnterAsync(Capacity);
         Task<BudgetReservation?> small = EnterAsync(MessageBudget.MaxUncountedBytes + 1);
-        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();   // it would fit, but not before the others
+        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull(); // fits, but must not overtake the waiters
 
         holder.Dispose();
 
@@ -74,7 +76,8 @@ public sealed class MessageBudgetTests
     public async Task Enter_NoRoom_EndsMessagesThatStandStillTheLongestFirst()
     {
         List<int> givenUp = [];
-        BudgetReservation[] slow = [.. Enumerable.Range(0, 4).Select(_ => _room.TryReserve(Half / 2).ShouldNotBeNull())];
+        BudgetReservation[] slow =
+            [.. Enumerable.Range(0, 4).Select(_ => _room.TryReserve(Half / 2).ShouldNotBeNull())];
         for (int i = 0; i < slow.Length; i++)
         {
             int number = i;
@@ -87,7 +90,7 @@ public sealed class MessageBudgetTests
 
         slow[0].MarkProgressing();
         _time.Advance(10 * Second);
-        givenUp.ShouldBeEmpty();   // as long as there is room for all
+        givenUp.ShouldBeEmpty(); // nothing is cancelled while the budget fits all messages
         Task<BudgetReservation?> waiting = EnterAsync(Half);
         _time.Advance(Second);
 
@@ -202,7 +205,7 @@ public sealed class MessageBudgetTests
         left.PeakBytes.ShouldBeInRange(1, Capacity);
     }
 
-    // Half of them cancel while others give back, so that both happen at once now and then.
+    // Half of the reservations are cancelled while others are released, so that the two sometimes race.
     private static async Task UseAsync(MessageBudget room, int seed)
     {
         var random = new Random(seed);
@@ -210,7 +213,8 @@ public sealed class MessageBudgetTests
         {
             using var leaving = new CancellationTokenSource();
             long bytes = random.NextInt64(MessageBudget.MaxUncountedBytes + 1, Capacity + 1);
-            Task<BudgetReservation?> entering = room.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
+            Task<BudgetReservation?> entering =
+                room.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
             if (random.Next(2) == 0)
             {
                 await leaving.CancelAsync();
@@ -223,7 +227,7 @@ public sealed class MessageBudgetTests
             }
             catch (OperationCanceledException)
             {
-                // As configured.
+                // This reservation was cancelled on purpose.
             }
         }
     }
