@@ -6,7 +6,7 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 public sealed class FolderArrowTests
 {
     private const string Ring = "Pinyon.Routing.*";
-    private const string Peers = "Pinyon.Peers.*";
+    private const string Peers = "Pinyon.Messages.*";
     private const string Groups = "Pinyon";
     private const string Store = "Pinyon.Store.EntryStore";
 
@@ -14,7 +14,7 @@ public sealed class FolderArrowTests
     private static readonly string[] StoreRooms =
     [
         "Pinyon.Store.Pages.*", "Pinyon.Store.Entries.*", "Pinyon.Store.Index.*", "Pinyon.Store.Eviction.*",
-        "Pinyon.Store.Expiration.*", "Pinyon.Store.Observation.*", "Pinyon.Store.Budget.*", "Pinyon.Store.Removals.*",
+        "Pinyon.Store.Expiration.*", "Pinyon.Store.Tracking.*", "Pinyon.Store.Budget.*", "Pinyon.Store.Removals.*",
         "Pinyon.Store.Shards.*",
     ];
 
@@ -26,7 +26,7 @@ public sealed class FolderArrowTests
         new("Pinyon.Store.Index", [Store, .. StoreRooms[3..]]),
         new("Pinyon.Store.Eviction", [Store, "Pinyon.Store.Index.*", .. StoreRooms[4..]]),
         new("Pinyon.Store.Expiration", [Store, "Pinyon.Store.Index.*", "Pinyon.Store.Eviction.*", .. StoreRooms[5..]]),
-        new("Pinyon.Store.Observation", [Store, .. StoreRooms[6..]]),
+        new("Pinyon.Store.Tracking", [Store, .. StoreRooms[6..]]),
         new("Pinyon.Store.Budget", [Store, .. StoreRooms[7..]]),
         new("Pinyon.Store.Removals", [Store, .. StoreRooms[8..]]),
         new("Pinyon.Store.Shards", [Store]),
@@ -35,13 +35,14 @@ public sealed class FolderArrowTests
         new("Pinyon.Routing",
             [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
-        new("Pinyon.Loading", [Peers, Ring, "Pinyon.Groups.*", "Pinyon.Entries.*"]),
+        new("Pinyon.Loading", ["Pinyon.Requests.*", "Pinyon.Operations.*"]),
         new("Pinyon.Membership",
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"], "Pinyon.Routing.MemberHash"),
-        new("Pinyon.Peers", [Ring, "Pinyon.Loading.*"]),
+        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet"),
 
         // The server: a front end knows the keyspace, and none knows another or what stands behind the keyspace.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Resp", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Admin",
@@ -56,11 +57,11 @@ public sealed class FolderArrowTests
     // The pages for operators are HTTP too: they know how requests are read and answered, and none of the dialects.
     private static string[] HttpVocabulary =>
     [
-        "Pinyon.Server.Http.Requests.GroupKeyPath", "Pinyon.Server.Http.Answers.Replies",
-        "Pinyon.Server.Http.Requests.RequestFault",
+        "Pinyon.Server.Http.Requests.GroupKeyPathParser", "Pinyon.Server.Http.Responses.HttpResponses",
+        "Pinyon.Server.Http.Requests.RequestError",
     ];
 
-    private static string[] BehindKeyspace => ["Pinyon.Group", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
+    private static string[] BehindKeyspace => ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
 
     [Fact]
     public void Product_EveryFolder_KnowsOnlyWhatItMay() =>
@@ -69,34 +70,34 @@ public sealed class FolderArrowTests
     [Fact]
     public void UsageReader_Product_SeesPeersUseMembership() =>
         ProductUsages.InSource
-            .ShouldContain(usage => usage.From == "Pinyon.Peers" && usage.Type == "Pinyon.Membership.Member");
+            .ShouldContain(usage => usage.From == "Pinyon.Messages" && usage.Type == "Pinyon.Membership.Member");
 
     [Theory]
     [InlineData("Pinyon.Routing", "Pinyon.Membership.IMembership? _field;")]
-    [InlineData("Pinyon.Routing", "object M() => typeof(Peers.PeerLink);")]
-    [InlineData("Pinyon.Routing", "string M() => nameof(Pinyon.Peers.PeerLink);")]
-    [InlineData("Pinyon.Routing", "int M() => Peers.PeerLink.Limit;")]
-    [InlineData("Pinyon.Routing", "List<Peers.PeerLink[]>? _field;")]
-    [InlineData("Pinyon.Loading", "void M() { var ring = new Group().Ring; }")]
-    [InlineData("Pinyon.Loading", "object M() => new Group().Ring;")]
-    [InlineData("Pinyon.Loading", "int M() => new Group().Ring.Size;")]
-    [InlineData("Pinyon.Membership", "void M(Group group) { }")]
-    [InlineData("Pinyon.Membership.Gossip", "void M(Peers.PeerLink link) { }")]
-    [InlineData("Pinyon.Peers", "Routing.SlotTable? _field;")]
+    [InlineData("Pinyon.Routing", "object M() => typeof(Messages.PeerLink);")]
+    [InlineData("Pinyon.Routing", "string M() => nameof(Pinyon.Messages.PeerLink);")]
+    [InlineData("Pinyon.Routing", "int M() => Messages.PeerLink.Limit;")]
+    [InlineData("Pinyon.Routing", "List<Messages.PeerLink[]>? _field;")]
+    [InlineData("Pinyon.Messages", "void M() { var ring = new CacheGroup().Ring; }")]
+    [InlineData("Pinyon.Messages", "object M() => new CacheGroup().Ring;")]
+    [InlineData("Pinyon.Messages", "int M() => new CacheGroup().Ring.Size;")]
+    [InlineData("Pinyon.Membership", "void M(CacheGroup group) { }")]
+    [InlineData("Pinyon.Membership.Gossip", "void M(Messages.PeerLink link) { }")]
+    [InlineData("Pinyon.Messages", "Routing.SlotTable? _field;")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.EntryStore? _field;")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.Shards.Shard? _field;")]
     [InlineData("Pinyon.Store.Pages", "Pinyon.Store.Entries.EntryLayout? _field;")]
-    [InlineData("Pinyon.Server.Http", "Pinyon.Group? _field;")]
-    [InlineData("Pinyon.Server.Resp", "Http.Door? _field;")]
-    [InlineData("Pinyon.Server.Configuration", "Http.Door.Inner? _field;")]
+    [InlineData("Pinyon.Server.Http", "Pinyon.CacheGroup? _field;")]
+    [InlineData("Pinyon.Server.Resp", "Http.Endpoint? _field;")]
+    [InlineData("Pinyon.Server.Configuration", "Http.Endpoint.Inner? _field;")]
     public void Rule_CodeThatBreaksIt_IsNamedWithItsPlace(string folder, string member) =>
         FaultsIn(Usages(folder, member))
             .ShouldContain(fault => fault.StartsWith("Offender.cs:2: ", StringComparison.Ordinal));
 
     [Theory]
     [InlineData("Pinyon.Routing", "Membership.Member? _field;")]
-    [InlineData("Pinyon.Routing", "string M() => \"Pinyon.Peers.PeerLink\"; // Pinyon.Peers.PeerLink")]
-    [InlineData("Pinyon.Peers", "Membership.IMembership? _field;")]
+    [InlineData("Pinyon.Routing", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
+    [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
     [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
     [InlineData("Pinyon.Server.Http", "Keyspace? _field;")]
     public void Rule_CodeThatKeepsIt_IsLeftAlone(string folder, string member) =>
@@ -108,15 +109,15 @@ public sealed class FolderArrowTests
     private static Usage[] Usages(string folder, string member)
     {
         SourceFile world = new("World.cs", """
-            namespace Pinyon { class Group { public Routing.SlotTable Ring = new(); } }
+            namespace Pinyon { class CacheGroup { public Routing.SlotTable Ring = new(); } }
             namespace Pinyon.Routing { class SlotTable { public int Size; } }
-            namespace Pinyon.Peers { class PeerLink { public const int Limit = 1; } }
+            namespace Pinyon.Messages { class PeerLink { public const int Limit = 1; } }
             namespace Pinyon.Membership { class Member; interface IMembership; }
             namespace Pinyon.Store { class EntryStore; }
             namespace Pinyon.Store.Shards { class Shard; }
             namespace Pinyon.Store.Entries { class EntryLayout; }
             namespace Pinyon.Server { class Keyspace; }
-            namespace Pinyon.Server.Http { class Door { public class Inner; } }
+            namespace Pinyon.Server.Http { class Endpoint { public class Inner; } }
             """);
         SourceFile offender = new("Offender.cs", $"namespace {folder};\nclass Offender {{ {member} }}");
         CSharpCompilation compilation = ProductCode.Compile("Counterexample", [world, offender]);

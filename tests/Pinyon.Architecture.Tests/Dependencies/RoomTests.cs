@@ -2,162 +2,166 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>The arrows between the rooms of the house: what each folder of <c>src</c> may know.</summary>
+/// <summary>Checks each folder of <c>src</c> against the list of folders and types that it may use.</summary>
 public sealed class RoomTests
 {
-    // A room that is not built yet has its row already. A new room needs one.
+    // A new folder needs a row. A few planned folders already have one.
     private static readonly RoomRule[] Rooms =
     [
-        // The engine: pages carry entries, the index finds them, policies order them, shards put it all together.
+        // The storage engine, from the allocator up to the shards.
         new("Pinyon.Store", "Pinyon.Store.*"),
         new("Pinyon.Store.Pages", Store),
         new("Pinyon.Store.Entries", Store, Pages),
         new("Pinyon.Store.Index", Store, Pages, StoredEntries),
         new("Pinyon.Store.Eviction", Pages, StoredEntries),
         new("Pinyon.Store.Expiration", Pages, StoredEntries),
-        new("Pinyon.Store.Observation", Index, Eviction),
-        new("Pinyon.Store.Budget", Store, Pages, StoredEntries, Index, Eviction, Expiration, StoreObservation),
+        new("Pinyon.Store.Tracking", Index, Eviction),
+        new("Pinyon.Store.Budget", Store, Pages, StoredEntries, Index, Eviction, Expiration, Tracking),
         new("Pinyon.Store.Removals", Store, Pages, StoredEntries, Index, Eviction, "Pinyon.Store.Budget"),
         new("Pinyon.Store.Shards", "Pinyon.Store.*"),
 
-        // The library, from what knows nothing to what puts everything together.
-        new("Pinyon.Versions"),
+        // The core library, from the lowest layer to the highest.
+        new("Pinyon.Timing"),
         new("Pinyon.Text"),
-        new("Pinyon.Blocking", Face),
-        new("Pinyon.Observation", Face, Budget, $"{Gossip}.GossipStatistics", "Pinyon.Store.StoreStatistics"),
-        new("Pinyon.Membership", Observation, Text),
-        new("Pinyon.Membership.Dns", Membership, Observation),
-        new(Gossip, Membership, GossipMessages, Observation, "Pinyon.Routing.MemberHash"),
+        new("Pinyon.Blocking", Root),
+        new("Pinyon.Diagnostics", Root, Budget, $"{Gossip}.GossipStatistics", "Pinyon.Store.StoreStatistics"),
+        new("Pinyon.Membership", Diagnostics, Text),
+        new("Pinyon.Membership.Dns", Membership, Diagnostics),
+        new(Gossip, Membership, GossipMessages, Diagnostics, "Pinyon.Routing.MemberHash"),
         new(GossipMessages, Membership),
         new("Pinyon.Routing",
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
-        new("Pinyon.Peers", Face, Membership, Versions, "Pinyon.Peers.*", "Pinyon.Store.Condition"),
-        new("Pinyon.Peers.Budget", Observation),
-        new("Pinyon.Peers.Batches", Face, Peers),
-        new("Pinyon.Peers.Details", "Pinyon.Membership.Member"),
-        new("Pinyon.Loading", Face, Store, Versions, Observation, Text),
-        new("Pinyon.Entries",
-            Face, Store, Versions, Observation, Loading, Text,
+        new(Messages, Root, Membership, Timing, Budget, "Pinyon.Routing.SlotSet", "Pinyon.Store.Condition"),
+        new(Budget, Diagnostics),
+        new(Loading, Root, Store, Timing, Diagnostics, Text),
+        new(LoadLeases, Root, Store, Cluster, Entries, Routing, Messages, Timing, Diagnostics),
+        new(Entries,
+            Root, Store, Timing, Diagnostics, Loading, Text,
             "Pinyon.Routing.KeySlot", "Pinyon.Routing.SlotSet", "Pinyon.Routing.MemberHash"),
-        new(Loans, Face, Store, Versions, Entries),
-        new("Pinyon.Cluster",
-            Face, Membership, Routing, "Pinyon.Peers.*", Floors, Leases, Slots, Versions, Observation),
-        new(Floors, "Pinyon.Peers.Details"),
-        new("Pinyon.Cluster.Leases", Peers, Versions, Observation),
-        new("Pinyon.Cluster.Slots", Face, Routing, Peers, Versions, "Pinyon.Membership.Member"),
-        new(Handoff, Face, Cluster, Slots, Membership, Routing, Peers, Versions, Observation),
-        new("Pinyon.Copies",
-            Face, Store, Cluster, Leases, Membership, Routing, "Pinyon.Peers.*", Entries, Loading, Versions,
-            Observation),
-        new("Pinyon.Replicas",
-            Face, Store, Cluster, Slots, Handoff, Membership, Routing, "Pinyon.Peers.*", Entries, Loans, Loading,
-            Versions, Observation),
-        new("Pinyon.Groups",
-            Face, Store, Cluster, Floors, Leases, Slots, Handoff, "Pinyon.Copies", "Pinyon.Replicas", Membership,
-            Routing, "Pinyon.Peers.*", Entries, Loans, Loading, Versions, Observation, Text, "Pinyon.Groups.Calls",
-            "Pinyon.Groups.Owned"),
-        new("Pinyon.Groups.Calls",
-            Face, Store, Cluster, Leases, "Pinyon.Copies", Membership, "Pinyon.Peers.*", Versions, Observation),
-        new("Pinyon.Groups.Owned",
-            Face, Store, Eviction, Cluster, Floors, Slots, "Pinyon.Copies", "Pinyon.Replicas", Membership, Routing,
-            "Pinyon.Peers.*", Entries, Loans, Loading, Versions, Observation),
+        new(LargeValues, Root, Store, Timing, Entries),
+        new(Cluster,
+            Root, Membership, Routing, Messages, Budget, Watermarks, ReadLeases, Slots, Timing, Diagnostics),
+        new(Watermarks, Messages),
+        new(Slots, Root, Routing, Timing, "Pinyon.Membership.Member"),
+        new(NearCaching,
+            Root, Store, Cluster, ReadLeases, Membership, Routing, Messages, Budget, Entries, Loading, Timing,
+            Diagnostics),
+        new(ReadLeases, Messages, Timing, Diagnostics),
+        new(Transfer, Root, Cluster, Slots, Membership, Routing, Messages, Timing, Diagnostics),
+        new(Replication,
+            Root, Store, Cluster, Slots, Transfer, Membership, Routing, Messages, Budget, Entries, LargeValues,
+            Loading, Timing, Diagnostics),
+        new(Migration,
+            Root, Cluster, Slots, Transfer, ReadLeases, Membership, Routing, Messages, Timing, Diagnostics,
+            "Pinyon.Replication.ReplicaResync"),
+        new(Operations,
+            Root, Store, Eviction, Cluster, Watermarks, Slots, Transfer, NearCaching, ReadLeases, Replication,
+            Membership, Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics),
+        new(Requests,
+            Root, Store, Cluster, Slots, NearCaching, ReadLeases, Replication, Operations, Membership, Routing,
+            Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics, Text),
+        new("Pinyon.Operations.Inbound",
+            Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
+            Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics,
+            "Pinyon.Requests.Broadcaster", "Pinyon.Requests.PubSubService"),
         new("Pinyon", "Pinyon.*"),
 
-        // How members talk: frames are what lanes and bulk carry, and the port serves both.
+        // The peer transport. Peer connections and bulk connections share the codecs and the port.
         new("Pinyon.Peering",
-            "Pinyon.Peering.*", Face, Membership, Gossip, GossipMessages, Peers, Budget, Observation,
+            "Pinyon.Peering.*", Root, Membership, Gossip, GossipMessages, Messages, Budget, Diagnostics,
             "Pinyon.Store.Condition"),
-        new("Pinyon.Peering.Frames", Face, Membership, Peers, "Pinyon.Peers.Details", "Pinyon.Store.Condition"),
-        new("Pinyon.Peering.Lanes",
+        new("Pinyon.Peering.Codecs", Root, Membership, Messages, "Pinyon.Store.Condition"),
+        new("Pinyon.Peering.Connections",
             "Pinyon.Blocking",
-            "Pinyon.Peering", "Pinyon.Peering.Frames", Membership, Peers, "Pinyon.Peers.Details", Budget, Observation),
-        new("Pinyon.Peering.Lanes.Serving",
-            "Pinyon.Peering.Lanes", "Pinyon.Peering.Frames", Peers, "Pinyon.Peers.Details", Budget, Observation),
-        new("Pinyon.Peering.Lanes.Sockets",
-            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Lanes", "Pinyon.Peering.Lanes.Serving", Face,
-            Membership, Peers, "Pinyon.Peers.Details", Observation),
+            "Pinyon.Peering", "Pinyon.Peering.Codecs", Membership, Messages, Budget, Diagnostics),
+        new("Pinyon.Peering.Connections.Serving",
+            "Pinyon.Peering.Connections", "Pinyon.Peering.Codecs", Messages, Budget, Diagnostics),
+        new("Pinyon.Peering.Connections.Sockets",
+            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Connections", "Pinyon.Peering.Connections.Serving", Root,
+            Membership, Messages, Diagnostics),
         new("Pinyon.Peering.Bulk",
-            "Pinyon.Peering", "Pinyon.Peering.Frames", "Pinyon.Peering.Lanes.Serving", "Pinyon.Peering.Wire",
-            Face, Membership, Peers, Budget),
+            "Pinyon.Peering", "Pinyon.Peering.Codecs", "Pinyon.Peering.Connections.Serving", "Pinyon.Peering.Wire",
+            Root, Membership, Messages, Budget),
         new("Pinyon.Peering.Port",
             "Pinyon.Peering", "Pinyon.Peering.Bulk", "Pinyon.Peering.Identity",
-            "Pinyon.Peering.Lanes",
-            "Pinyon.Peering.Lanes.Serving", "Pinyon.Peering.Lanes.Sockets", "Pinyon.Peering.Wire", Membership, Peers,
-            Observation),
-        new("Pinyon.Peering.Identity", Observation),
+            "Pinyon.Peering.Connections",
+            "Pinyon.Peering.Connections.Serving", "Pinyon.Peering.Connections.Sockets", "Pinyon.Peering.Wire", Membership, Messages,
+            Diagnostics),
+        new("Pinyon.Peering.Identity", Diagnostics),
         new("Pinyon.Peering.Gossip",
-            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Lanes", "Pinyon.Peers.Details", Membership,
+            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Connections", Messages, Membership,
             Gossip, GossipMessages),
         new("Pinyon.Peering.Wire"),
 
         // Hosts and tools.
-        new("Pinyon.AspNetCore.Monitoring", Face, Observation),
+        new("Pinyon.AspNetCore.Monitoring", Root, Diagnostics),
         new("Pinyon.AspNetCore.Dashboard",
-            Face, Store, Cluster, Membership, Routing, Observation, "Pinyon.Groups.GroupOwner",
+            Root, Store, Cluster, Membership, Routing, Diagnostics, "Pinyon.Operations.LocalGroup",
             "Pinyon.AspNetCore.Monitoring"),
         new("Pinyon.AspNetCore",
-            Face, Membership, Gossip, Peers, Budget, Observation, Text, Eviction, "Pinyon.Peering", "Pinyon.Peering.*",
+            Root, Membership, Gossip, Messages, Budget, Diagnostics, Text, Eviction, "Pinyon.Peering", "Pinyon.Peering.*",
             "Pinyon.AspNetCore.*", "Pinyon.Store.EntryStore"),
         new("Pinyon.AspNetCore.Configuration",
-            Face, Membership, Text, Eviction, "Pinyon.AspNetCore", "Pinyon.Peering", "Pinyon.Store.EntryStore",
-            "Pinyon.AspNetCore.Directories", Hybrid),
-        new("Pinyon.AspNetCore.Directories", Membership),
+            Root, Membership, Text, Eviction, "Pinyon.AspNetCore", "Pinyon.Peering", "Pinyon.Store.EntryStore",
+            "Pinyon.AspNetCore.Discovery", Hybrid),
+        new("Pinyon.AspNetCore.Discovery", Membership),
         new("Pinyon.AspNetCore.Hosting",
-            Face, Membership, Gossip, Peers, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Configuration", "Pinyon.Peering",
-            "Pinyon.AspNetCore.Directories", "Pinyon.Membership.Dns"),
+            Root, Membership, Gossip, Messages, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Configuration", "Pinyon.Peering",
+            "Pinyon.AspNetCore.Discovery", "Pinyon.Membership.Dns"),
         new("Pinyon.Etcd",
-            Membership, "Pinyon.Etcd.Wire", "Pinyon.AspNetCore", "Pinyon.AspNetCore.Directories",
-            "Pinyon.AspNetCore.Configuration.SectionReader", "Pinyon.Observation.QuietLogger"),
+            Membership, "Pinyon.Etcd.Wire", "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",
+            "Pinyon.AspNetCore.Configuration.SectionReader", "Pinyon.Diagnostics.NonThrowingLogger"),
         new("Pinyon.Etcd.Wire"),
         new("Pinyon.AspNetCore.Distributed",
-            Face, Serialization, "Pinyon.Groups.SecondLevel", "Pinyon.Blocking", "Pinyon.AspNetCore.PinyonOptions",
-            "Pinyon.AspNetCore.Hosting.NodeServices"),
+            Root, Serialization, "Pinyon.Requests.L2Cache", "Pinyon.Blocking", "Pinyon.AspNetCore.PinyonOptions",
+            "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
         new("Pinyon.FusionCache",
-            Face, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", "Pinyon.Groups.Channels",
-            Serialization, "Pinyon.Peers.Deadline", "Pinyon.AspNetCore.Hosting.NodeServices"),
+            Root, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", "Pinyon.Requests.PubSubService",
+            Serialization, "Pinyon.Messages.Deadline", "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
         new("Pinyon.Cli"),
         new("Pinyon.Aspire"),
         new("Pinyon.Testing",
-            Face, Membership, Peers, Observation, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Directories",
-            "Pinyon.AspNetCore.Hosting.NodeKey", "Pinyon.Peering", "Pinyon.Testing.InProcess"),
+            Root, Membership, Messages, Diagnostics, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",
+            "Pinyon.AspNetCore.Hosting.NodeServiceKey", "Pinyon.Peering", "Pinyon.Testing.InProcess"),
         new("Pinyon.Testing.InProcess",
-            Face, Membership, "Pinyon.Peers.*", "Pinyon.Peering", "Pinyon.Peering.Bulk", "Pinyon.Peering.Frames"),
+            Root, Membership, "Pinyon.Messages.*", "Pinyon.Peering", "Pinyon.Peering.Bulk", "Pinyon.Peering.Codecs"),
 
-        // Objects: options and events, the two levels, and the calls that use them.
-        new(Serialization, Face, Peers, Text, "Pinyon.Entries.TagList", "Pinyon.Routing.MemberHash"),
-        new("Pinyon.AspNetCore.Typed", Face, Serialization),
-        new(Hybrid, Face, Observation, Versions),
-        new($"{Hybrid}.Levels",
-            Face, Hybrid, Serialization, Entries, Peers, Text, Versions, "Pinyon.Cluster.NodeContext",
-            "Pinyon.Copies.CopyPermit", "Pinyon.Groups.SecondLevel"),
+        // Object caching: serialization, typed groups and HybridCache.
+        new(Serialization, Root, Messages, Text, "Pinyon.Entries.TagList", "Pinyon.Routing.MemberHash"),
+        new("Pinyon.AspNetCore.Typed", Root, Serialization),
+        new(Hybrid, Root, Diagnostics, Timing),
+        new($"{Hybrid}.Tiers",
+            Root, Hybrid, Serialization, Entries, Messages, Text, Timing, "Pinyon.Cluster.NodeContext",
+            "Pinyon.NearCaching.EntryChangeToken", "Pinyon.Requests.L2Cache"),
         new($"{Hybrid}.Calls",
-            Face, Hybrid, $"{Hybrid}.Levels", Serialization, Observation, "Pinyon.Peers.*", Text, Versions,
-            "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Groups.SecondLevel",
-            "Pinyon.Groups.Owned.LoadRights", Loading, "Pinyon.Store.Condition"),
+            Root, Hybrid, $"{Hybrid}.Tiers", Serialization, Diagnostics, "Pinyon.Messages.*", Text, Timing,
+            "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Requests.L2Cache",
+            LoadLeases, Loading, "Pinyon.Store.Condition"),
 
-        // The server: a front end knows the keyspace, and none knows another.
+        // The server. Front ends use the keyspace, and do not use each other.
         new("Pinyon.Server", "Pinyon.*"),
         new("Pinyon.Server.Access", "Pinyon.Peering.Identity", "Pinyon.Server.Configuration.Values"),
-        new("Pinyon.Server.Http", Server, Face, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
-        new("Pinyon.Server.Http.Answers",
-            Server, Face, "Pinyon.Server.Access", "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
-        new("Pinyon.Server.Http.Requests", Server, Face),
-        new("Pinyon.Server.Logging", "Pinyon.Server.Printable"),
-        new("Pinyon.Server.Shell", Server, Face, Membership),
-        new("Pinyon.Server.Http.Limits", Server, Face),
-        new("Pinyon.Server.Grpc", Server, Face),
+        new("Pinyon.Server.Http", Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
+        new("Pinyon.Server.Compatibility", Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
+        new("Pinyon.Server.Http.Responses",
+            Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
+        new("Pinyon.Server.Http.Requests", Server, Root),
+        new("Pinyon.Server.Logging", "Pinyon.Server.ControlCharacters"),
+        new("Pinyon.Server.Shell", Server, Root, Membership),
+        new("Pinyon.Server.Http.Limits", Server, Root),
+        new("Pinyon.Server.Grpc", Server, Root),
         new("Pinyon.Server.Supervision"),
         new("Pinyon.Server.Telemetry",
-            Face, Observation, "Pinyon.AspNetCore.Dashboard", "Pinyon.AspNetCore.Monitoring", "Pinyon.Server.Access",
+            Root, Diagnostics, "Pinyon.AspNetCore.Dashboard", "Pinyon.AspNetCore.Monitoring", "Pinyon.Server.Access",
             "Pinyon.Server.Http", "Pinyon.Server.Configuration.OtlpOptions"),
-        new("Pinyon.Server.Resp", Server, Face),
+        new("Pinyon.Server.Resp", Server, Root),
         new("Pinyon.Server.Admin",
             $"{Gossip}.GossipStatistics",
-            Server, Face, "Pinyon.Server.Access", "Pinyon.Membership.Member", "Pinyon.Peers.Budget",
-            "Pinyon.Store.StoreStatistics", "Pinyon.Server.Http.Answers", "Pinyon.Server.Http.Requests"),
+            Server, Root, "Pinyon.Server.Access", "Pinyon.Membership.Member", "Pinyon.Messages.Budget",
+            "Pinyon.Store.StoreStatistics", "Pinyon.Server.Http.Responses", "Pinyon.Server.Http.Requests"),
         new("Pinyon.Server.Configuration",
             "Pinyon.Server.Configuration.Sources",
-            Face, Membership, Store, Eviction, Text, "Pinyon.Server.Access", "Pinyon.Server.Loaders",
+            Root, Membership, Store, Eviction, Text, "Pinyon.Server.Access", "Pinyon.Server.Loaders",
             "Pinyon.Server.Configuration.Values", "Pinyon.Server.Configuration.Table",
             "Pinyon.Server.Configuration.Groups", "Pinyon.Server.Loaders.Sql",
             "Pinyon.AspNetCore.PinyonOptions", "Pinyon.Etcd.EtcdOptions",
@@ -169,14 +173,14 @@ public sealed class RoomTests
         new("Pinyon.Server.Configuration.Table",
             Membership, Eviction, "Pinyon.Server.Configuration.Groups", "Pinyon.Server.Configuration.Values"),
         new("Pinyon.Server.Configuration.Groups",
-            Face, Store, Eviction, Text, "Pinyon.Server.Configuration.Values", "Pinyon.Server.Loaders.OriginTemplate",
+            Root, Store, Eviction, Text, "Pinyon.Server.Configuration.Values", "Pinyon.Server.Loaders.OriginUrlTemplate",
             "Pinyon.Server.Loaders.Sql"),
         new("Pinyon.Server.Configuration.Values",
-            Face, Membership, Text,
+            Root, Membership, Text,
             "Pinyon.Server.Loaders.LinuxFile", "Pinyon.AspNetCore.Configuration.MemberAddresses",
             "Pinyon.Peering.PeerCertificateFiles"),
-        new("Pinyon.Server.Loaders", Face, Eviction, "Pinyon.Server.Configuration"),
-        new("Pinyon.Server.Loaders.Sql", Face),
+        new("Pinyon.Server.Loaders", Root, Eviction, "Pinyon.Server.Configuration"),
+        new("Pinyon.Server.Loaders.Sql", Root),
         new("Pinyon.Server.Membership",
             Membership, "Pinyon.Server.Configuration.Table", "Pinyon.Server.Configuration.Values"),
     ];
@@ -187,25 +191,31 @@ public sealed class RoomTests
     private const string Index = "Pinyon.Store.Index";
     private const string Eviction = "Pinyon.Store.Eviction";
     private const string Expiration = "Pinyon.Store.Expiration";
-    private const string StoreObservation = "Pinyon.Store.Observation";
-    private const string Face = "Pinyon";
+    private const string Tracking = "Pinyon.Store.Tracking";
+    private const string Root = "Pinyon";
     private const string Routing = "Pinyon.Routing";
     private const string Membership = "Pinyon.Membership";
     private const string Gossip = "Pinyon.Membership.Gossip";
     private const string GossipMessages = "Pinyon.Membership.Gossip.Messages";
     private const string Cluster = "Pinyon.Cluster";
-    private const string Floors = "Pinyon.Cluster.Floors";
-    private const string Leases = "Pinyon.Cluster.Leases";
     private const string Slots = "Pinyon.Cluster.Slots";
-    private const string Handoff = "Pinyon.Handoff";
+    private const string Watermarks = "Pinyon.Cluster.Watermarks";
+    private const string NearCaching = "Pinyon.NearCaching";
+    private const string ReadLeases = "Pinyon.NearCaching.Leases";
+    private const string LoadLeases = "Pinyon.Loading.Leases";
+    private const string LargeValues = "Pinyon.Entries.LargeValues";
+    private const string Replication = "Pinyon.Replication";
+    private const string Migration = "Pinyon.Migration";
+    private const string Transfer = "Pinyon.Migration.Transfer";
+    private const string Operations = "Pinyon.Operations";
+    private const string Requests = "Pinyon.Requests";
     private const string Text = "Pinyon.Text";
-    private const string Peers = "Pinyon.Peers";
-    private const string Budget = "Pinyon.Peers.Budget";
+    private const string Messages = "Pinyon.Messages";
+    private const string Budget = "Pinyon.Messages.Budget";
     private const string Entries = "Pinyon.Entries";
-    private const string Loans = "Pinyon.Entries.Loans";
     private const string Loading = "Pinyon.Loading";
-    private const string Versions = "Pinyon.Versions";
-    private const string Observation = "Pinyon.Observation";
+    private const string Timing = "Pinyon.Timing";
+    private const string Diagnostics = "Pinyon.Diagnostics";
     private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
     private const string Server = "Pinyon.Server";
@@ -222,7 +232,7 @@ public sealed class RoomTests
             .Select(space => space.Name.ToString())
             .Distinct(StringComparer.Ordinal)
             .Except(Rooms.Select(room => room.Room), StringComparer.Ordinal)
-            .Select(room => $"{room} has no rule: a new room needs its row in this table")
+            .Select(room => $"{room} has no rule: add a row for the new folder to this table")
             .ShouldBeNone();
 
     [Fact]

@@ -72,7 +72,7 @@ public sealed class HybridEventTests
                 pinyon => pinyon.Bind(new ConfigurationBuilder()
                     .AddCommandLine(["Groups:hybrid:MaximumKeyLength=0", "Groups:hybrid:ReplicaCount=9"]).Build())))
             .Failures.Select(fault => fault.Split(" must")[0].Split(' ')[^1])
-            .ShouldBe(["Replicas", "MaximumKeyLength", "MaximumFactoryTime"]);
+            .ShouldBe(["ReplicaCount", "MaximumKeyLength", "MaximumFactoryTime"]);
         Assert.Throws<ArgumentOutOfRangeException>(
             "EagerRefreshThreshold", () => new PinyonEntryOptions { EagerRefreshThreshold = double.NaN });
     }

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using Pinyon.Server.Compatibility;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Responses;

@@ -1,8 +1,7 @@
 using System.Text;
-using Pinyon.Server.Http.Requests;
 using Field = System.ReadOnlyMemory<byte>?;
 
-namespace Pinyon.Server.Compatibility;
+namespace Pinyon.Server.Http.Requests;
 
 /// <summary>
 /// Parses URL-encoded fields, such as <c>key=pine&amp;value=a+nut</c>, from a query string or a form body.
