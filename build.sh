@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Publishes what is not built by `dotnet build`. `./build.sh --help` says more.
+# Builds the release artifacts: the native executable, the NuGet packages and the API reference.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
@@ -8,14 +8,14 @@ readonly output=artifacts/native/pinyon-server
 
 usage() {
     cat <<TEXT
-Usage: ./build.sh native [-p:PinyonSql=false]
-       ./build.sh packages
+Usage: ./build.sh native [-p:PinyonSql=false] | restore-native | pack | docs
 
-Publishes pinyon-server as one native executable, which needs no .NET, to
-$output, and prints its size. It takes a minute or two, and a C compiler
-(clang or gcc) with the headers of zlib. -p:PinyonSql=false leaves the database
-drivers out, for a smaller file. "packages" only fetches what the build needs,
-so that it works without a network.
+  native          pinyon-server as one executable that needs no .NET, in
+                  $output. Needs clang or gcc, and zlib's
+                  headers. -p:PinyonSql=false omits the database drivers.
+  restore-native  downloads the packages for "native", for a later offline build
+  pack            the NuGet packages, in artifacts/packages
+  docs            the API reference, in artifacts/docs/site
 TEXT
 }
 
@@ -33,14 +33,32 @@ native() {
     echo "$output: $(($(stat -c %s "$output") >> 10)) KB"
 }
 
-packages() {
+restore_native() {
     dotnet restore src/Pinyon.Server --use-current-runtime -v quiet -nodeReuse:false -p:PublishAot=true \
         -p:SelfContained=true --artifacts-path artifacts/native/build
 }
 
+pack() {
+    echo "Packing the libraries"
+    dotnet pack src/Libraries.slnf -v quiet -o artifacts/packages
+    ls artifacts/packages/*.nupkg
+}
+
+# DocFX reads the compiled assemblies and their XML comments, and needs all referenced assemblies beside them.
+docs() {
+    rm -rf artifacts/docs
+    dotnet build src/Libraries.slnf -v quiet -p:OutputPath="$PWD/artifacts/docs/assemblies" \
+        -p:CopyLocalLockFileAssemblies=true
+    dotnet tool restore
+    dotnet docfx docs/api/docfx.json --logLevel warning
+    echo "To read the API reference, run: dotnet docfx serve artifacts/docs/site"
+}
+
 case ${1-} in
     native) native "${@:2}" ;;
-    packages) packages ;;
+    restore-native) restore_native ;;
+    pack) pack ;;
+    docs) docs ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;
 esac

@@ -21,7 +21,7 @@ jobs:
           global-json-file: global.json
       - uses: mamba-org/setup-micromamba@v2
       # The container tests create network namespaces, which needs root.
-      - run: sudo --preserve-env env "PATH=$PATH" SETUP all
+      - run: sudo --preserve-env env "PATH=$PATH" tests/setup.sh all
       - run: sudo --preserve-env env "PATH=$PATH" ./test.sh all
       - uses: actions/upload-artifact@v4
         if: failure()

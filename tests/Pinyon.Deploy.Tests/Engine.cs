@@ -59,7 +59,7 @@ public sealed class Engine : IAsyncDisposable
         var shell = new Shell(
             ["nsenter", $"--target={id}", "--mount", "--net", $"--pid=/proc/{id}/ns/pid_for_children", "env", "-i"],
             $"source /run/environment; cd {Shell.Quote(Shell.Root)}");
-        await Shell.Local.RunAsync("./build.sh packages", minutes: 10);
+        await Shell.Local.RunAsync("./build.sh restore-native", minutes: 10);
         await shell.RunAsync("""
             tests/containers/images.sh node
             install -D -t artifacts/native/image "$(podman image mount built)/usr/local/bin/pinyon-server"

@@ -29,7 +29,7 @@ machine() {
         --change 'ENV PATH=/dotnet:/usr/local/bin:/usr/bin:/usr/sbin' - machine
 }
 
-# There is no network: `./build.sh packages` has fetched the packages before.
+# There is no network: `./build.sh restore-native` has fetched the packages before.
 node() {
     # Docker's clients send all files as root's, and the cache knows files by their owner too.
     tar -c --owner 0 --group 0 --exclude={.git,artifacts,bin,obj,./bench,./tests} . | tar -C "$files" -x

@@ -1,0 +1,2 @@
+- name: Namespaces and types
+  href: ../../artifacts/docs/metadata/
