@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 readonly HTTP_BASE=9527 PEER_BASE=7946 MAX_NODES=64 READY_SECONDS=30
-export PINYON__MEMORY=${PINYON__MEMORY:-256MB} # so that several nodes fit on one machine
+export PINYON__MEMORY_BYTES=${PINYON__MEMORY_BYTES:-256MB} # so that several nodes fit on one machine
 export PINYON__LOG_LEVEL=${PINYON__LOG_LEVEL:-warning} # --log-level takes precedence
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
@@ -163,7 +163,7 @@ while ((${#pids[@]} > 0)); do
 
 node$((i + 1)) has exited. To restart it, run this command in another terminal:
 
-  PINYON__MEMORY=$PINYON__MEMORY ${program%.dll} \\
+  PINYON__MEMORY_BYTES=$PINYON__MEMORY_BYTES ${program%.dll} \\
     $(node_flags $((i + 1))) ${join[*]}$( (($# == 0)) || printf ' %q' "$@")
 
 EOF

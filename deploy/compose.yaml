@@ -11,12 +11,12 @@ x-dns: &dns
 x-gossip: &gossip
   extends: {file: node.yaml, service: node}
   profiles: [gossip]
-  environment: {PINYON__JOIN: "gossip-node1:7946,gossip-node2:7946,gossip-node3:7946"}
+  environment: {PINYON__SEEDS: "gossip-node1:7946,gossip-node2:7946,gossip-node3:7946"}
 
 x-etcd: &etcd
   extends: {file: node.yaml, service: node}
   profiles: [etcd]
-  environment: {PINYON__ETCD: "http://etcd:2379"}
+  environment: {PINYON__ETCD__ENDPOINTS: "http://etcd:2379"}
   depends_on: [etcd]
 
 services:

@@ -4,10 +4,10 @@ services:
     image: pinyon
     pull_policy: never
     environment:
-      PINYON__PEER_LISTEN: 0.0.0.0:7946
+      PINYON__PEER_ENDPOINT: 0.0.0.0:7946
       PINYON__PEER_SECRET_FILE: /var/lib/pinyon/secret
       PINYON__GENERATE_SECRET: "on"
-      PINYON__MEMORY: 256MB
+      PINYON__MEMORY_BYTES: 256MB
       # Every entry is on two nodes, so one that is killed takes nothing with it.
       PINYON__GROUPS: default;replicas=1
     # The engine's name server may start after the first container: a lost question would cost it 5 s.
@@ -22,7 +22,7 @@ services:
     restart: on-failure
     # --migration-timeout and --drain-timeout, and 5 s more.
     stop_grace_period: 40s
-    # PINYON__MEMORY, 128 MB for the process, and room for large requests and messages.
+    # PINYON__MEMORY_BYTES, 128 MB for the process, and room for large requests and messages.
     mem_limit: 768m
     # Up to 1,000 lanes have a thread each, and so do loads that block.
     pids_limit: 2048

@@ -72,14 +72,14 @@ spec:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}
           env:
-            - {name: PINYON__PEER_LISTEN, value: "0.0.0.0:7946"}
-            - {name: PINYON__JOIN, value: "pinyon-members:7946"}
-            - {name: PINYON__CLUSTER, value: "pinyon"}
+            - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
+            - {name: PINYON__SEEDS, value: "pinyon-members:7946"}
+            - {name: PINYON__CLUSTER_NAME, value: "pinyon"}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
             - {name: PINYON__MIGRATION_TIMEOUT, value: 30s}
             - {name: PINYON__DRAIN_TIMEOUT, value: 5s}
             - {name: PINYON__GROUPS, value: "default;replicas=1"}
-            - {name: PINYON__MEMORY, value: "256MB"}
+            - {name: PINYON__MEMORY_BYTES, value: "256MB"}
           startupProbe:
             httpGet: {path: /healthz/live, port: http, scheme: HTTP}
             periodSeconds: 1

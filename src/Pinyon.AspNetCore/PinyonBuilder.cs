@@ -52,7 +52,7 @@ public sealed class PinyonBuilder
     {
         ArgumentNullException.ThrowIfNull(section);
         Options.PostConfigure(static options => options.GroupsInCode ??= options.Groups.Count);
-        Options.PostConfigure(options => PinyonSection.Read(section, options));
+        Options.PostConfigure(options => PinyonOptionsBinder.Bind(section, options));
         return this;
     }
 

@@ -61,10 +61,10 @@ public static class PinyonBuilderMembershipExtensions
         string[] texts = [.. addresses];
         return builder.Configure(options =>
         {
-            if (texts.Length == 0) options.SectionFaults.Add($"{method} needs at least one address.");
+            if (texts.Length == 0) options.ConfigurationErrors.Add($"{method} needs at least one address.");
             foreach (string text in texts)
             {
-                if (add(options, text ?? "") is { } error) options.SectionFaults.Add($"{method}: {error}.");
+                if (add(options, text ?? "") is { } error) options.ConfigurationErrors.Add($"{method}: {error}.");
             }
         });
     }

@@ -4,191 +4,227 @@ using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;
-using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>What a node of this application is. As it comes, it is a cluster of one with the group <c>default</c>.
-/// </summary>
+/// <summary>The options of a hosted node. The defaults give a single node with one group, <c>default</c>.</summary>
+/// <remarks>
+/// Each property can also be set in the configuration section <c>Pinyon</c>, which overrides code. The standalone
+/// server reads the same keys. Write sizes as <c>256MB</c>, and durations as <c>60s</c> or <c>00:01:00</c>.
+/// </remarks>
+/// <example>
+/// <code>
+/// "Pinyon": {
+///   "MemoryBytes": "512MB",
+///   "Seeds": [ "10.0.0.1:7946", "10.0.0.2:7946" ],
+///   "PeerSecretFile": "/run/secrets/pinyon",
+///   "Groups": { "users": { "TimeToLive": "5m", "ReplicaCount": 1 } }
+/// }
+/// </code>
+/// </example>
 public sealed class PinyonOptions
 {
-    private const int UsualPort = 7946;
+    private const int DefaultPeerPort = 7946;
 
-    private readonly PinyonNodeOptions _defaults = new() { Name = "", Membership = null!, Transport = null! };
+    private static readonly PinyonNodeOptions NodeDefaults = new() { Name = "" };
 
-    /// <summary>Makes the options with their defaults.</summary>
-    public PinyonOptions()
-    {
-        MemoryBytes = _defaults.MemoryBytes;
-        RequestTimeout = _defaults.RequestTimeout;
-    }
-
-    /// <summary>This node's name among the members. Default: the machine's name, which is the container's.</summary>
+    /// <summary>The name of this node, unique in the cluster. The default is the machine's host name.</summary>
     public string Name { get; set; } = Environment.MachineName;
 
     /// <summary>
-    /// All members, this node among them; the same list everywhere. Empty, the default: this node alone.
+    /// A static list of all members, including this node. Every member must have the same list. The default is empty.
     /// </summary>
     public IList<Member> Members { get; } = [];
 
     /// <summary>
-    /// Where other members may be, in place of a list of all: any one that lives is enough, and this node may be among
-    /// them. The members find each other by gossip. None, the default: this node waits for others to join it, if it has
-    /// a <see cref="PeerEndpoint"/>.
+    /// The peer addresses of members to join by gossip. One reachable member is enough, and the list may include this
+    /// node. If the list is empty (the default) and <see cref="PeerEndpoint"/> is set, other nodes can join this one.
     /// </summary>
     public IList<HostPort> Seeds { get; } = [];
 
     /// <summary>
-    /// A DNS name with an address for each member, and the port at which all of them listen. Null, the default: none.
+    /// A DNS name that resolves to the addresses of all members, and their common peer port. The default is null.
     /// </summary>
     public HostPort? Dns { get; set; }
 
     /// <summary>
-    /// Whether the instances on this machine form a cluster over loopback: those of this application, or those with the
-    /// same <see cref="ClusterName"/> if that is set. Null, the default: in the Development environment, unless other
-    /// options say where members or this node are, or a test hosts the application.
+    /// Whether this application's instances on this machine form a cluster over loopback. If <see cref="ClusterName"/>
+    /// is set, all local instances with that name join. The default, null, enables this in the Development environment,
+    /// unless membership or addresses are configured or a test hosts the application.
     /// </summary>
     public bool? JoinLocal { get; set; }
 
     /// <summary>
-    /// The name of the cluster, for members that find each other; default <c>pinyon</c>. Those of another name are not
-    /// heard.
+    /// The cluster name for gossip and etcd. Nodes ignore members with another name. The default is <c>pinyon</c>.
     /// </summary>
     public string ClusterName { get; set; } = new GossipOptions { Self = null! }.ClusterName;
 
     /// <summary>
-    /// Where the others reach this node, unless a list says it. Null, the default: at <see cref="PeerEndpoint"/>, or
-    /// else at the machine's only IPv4 address.
+    /// The address at which other members reach this node. The default, null, means this node's entry in
+    /// <see cref="Members"/>, or else <see cref="PeerEndpoint"/>, or else the machine's only IPv4 address.
     /// </summary>
     public HostPort? AdvertisedEndpoint { get; set; }
 
     /// <summary>
-    /// This node's share of the keys against the others', 0 to <see cref="Member.MaxWeight"/>, if members find each
-    /// other by gossip or etcd; default 1. With 0 it owns none: it keeps hot copies, and moves no entry when it comes
-    /// and goes.
+    /// This node's relative share of the keys, from 0 to <see cref="Member.MaxWeight"/>. The default is 1, and other
+    /// values require gossip or etcd. Weight 0 makes a lite member, which owns no keys and uses only its near cache, so
+    /// that no entries are migrated when it joins or leaves.
     /// </summary>
     public int Weight { get; set; } = 1;
 
     /// <summary>
-    /// A source of members in place of <see cref="Members"/>. Null, the default: the service
-    /// <see cref="IMembershipProvider"/>, if there is one.
+    /// A custom membership provider. The default, null, uses the <see cref="IMembershipProvider"/> service if one is registered
+    /// and <see cref="Members"/> is empty.
     /// </summary>
     public IMembershipProvider? Membership { get; set; }
 
-    /// <summary>How to reach the others. Null, the default: gRPC and lanes.</summary>
-    internal IPeerTransport? Transport { get; set; }
-
-    /// <summary>
-    /// Where peers reach this node. Null, the default: at the port of this node's own entry among the members, on all
-    /// addresses of the machine; only on loopback if the entry is there and members have no secret or certificates. A
-    /// node that is alone does not listen.
-    /// </summary>
+    /// <summary>The local endpoint on which this node listens for other members.</summary>
+    /// <remarks>
+    /// The default, null, listens on all interfaces at the port of this node's address. If that address is loopback and
+    /// members are not authenticated, it listens only on loopback. A node without peers does not listen.
+    /// </remarks>
     public IPEndPoint? PeerEndpoint { get; set; }
 
     /// <summary>
-    /// A file with the secret of the cluster, by which members know each other; the same on all of them.
-    /// <c>openssl rand -hex 32</c> writes one. Null, the default: there is none.
+    /// The path of a file with the shared secret that authenticates members and encrypts their traffic. Create it with
+    /// <c>openssl rand -hex 32</c>, and give every member the same file. The default is null.
     /// </summary>
     public string? PeerSecretFile { get; set; }
 
     /// <summary>
-    /// Certificates from a CA of the cluster in place of <see cref="PeerSecretFile"/>: this node's has its
-    /// <see cref="Name"/> as a DNS name. Null, the default: there is none.
+    /// The certificate files that authenticate this member, as an alternative to <see cref="PeerSecretFile"/>. The
+    /// certificate must contain <see cref="Name"/> as a DNS name. The default is null.
     /// </summary>
     public PeerCertificateFiles? PeerCertificate { get; set; }
 
-    /// <inheritdoc cref="PeeringOptions.InsecurePeers"/>
+    /// <summary>
+    /// Whether the peer port may listen on a non-loopback address without a secret or certificate. Anyone who can reach
+    /// the port can then read and write all entries. The default is false.
+    /// </summary>
     public bool InsecurePeers { get; set; }
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryBytes"/>
-    public long MemoryBytes { get; set; }
+    public long MemoryBytes { get; set; } = NodeDefaults.MemoryBytes;
 
     /// <inheritdoc cref="PinyonNodeOptions.RequestTimeout"/>
-    public TimeSpan RequestTimeout { get; set; }
+    public TimeSpan RequestTimeout { get; set; } = NodeDefaults.RequestTimeout;
 
-    /// <inheritdoc cref="PeeringOptions.MaxInFlightBytes"/>
-    /// <remarks>More than the default has to fit what the machine or container has left beside
-    /// <see cref="MemoryBytes"/>.</remarks>
+    /// <summary>
+    /// The memory budget in bytes for messages above 64 KB between members. The default is 128 MB, and the minimum is
+    /// 72 MB. A value above the default must fit into the available memory beside <see cref="MemoryBytes"/>.
+    /// </summary>
     public long MaxInFlightBytes { get; set; } = new PeeringOptions().MaxInFlightBytes;
 
     /// <summary>
-    /// How long a node that ends brings its entries to the other members at most; default 25 s, zero to a day. Lower
-    /// ends sooner, and loses what is not there yet. It is part of the host's <c>ShutdownTimeout</c> (30 s), whose rest
-    /// is left for the application's requests.
+    /// How long shutdown may spend migrating this node's entries to other members. Entries that are not migrated in
+    /// time are lost. The range is zero to one day. The default is 25 seconds, which leaves 5 seconds of the host's
+    /// default <c>ShutdownTimeout</c> for the application's requests.
     /// </summary>
     public TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
 
     /// <inheritdoc cref="PinyonNodeOptions.MigrationBytesPerSecond"/>
     public long MigrationBytesPerSecond { get; set; }
 
-    /// <summary>The groups, with the same names on every member. None, the default: <c>default</c>.</summary>
+    /// <summary>
+    /// The cache groups. Every member must have groups with the same names. If the list is empty, the node has one
+    /// group, named <c>default</c>.
+    /// </summary>
     public IList<GroupOptions> Groups { get; } = [];
 
-    /// <summary>What is wrong with the sections and texts that were read into these options.</summary>
-    internal List<string> SectionFaults { get; } = [];
+    /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
+    internal IPeerTransport? Transport { get; set; }
 
-    /// <summary>The options of the node's HybridCaches, by the names of their groups.</summary>
+    /// <summary>The errors found while binding configuration or parsing addresses, one sentence each.</summary>
+    internal List<string> ConfigurationErrors { get; } = [];
+
+    /// <summary>Returns true if the configuration gave the named option a value that was rejected.</summary>
+    internal Func<string, bool> HasConfigurationError { get; set; } = static _ => false;
+
+    /// <summary>
+    /// Names an option in validation errors, given its key and its group (or null). The server substitutes its flags.
+    /// </summary>
+    internal Func<string, string?, string> DescribeOption { get; set; } = OptionError.Describe;
+
+    /// <summary>The options of the node's HybridCache instances, by group name.</summary>
     internal Dictionary<string, PinyonHybridCacheOptions> HybridCaches { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>How many groups there were before a section was read; null: none was read.</summary>
+    /// <summary>The number of groups that code added before configuration was bound, or null if none was.</summary>
     internal int? GroupsInCode { get; set; }
 
-    /// <summary>How sentences about these options name them.</summary>
-    internal OptionFormatter Words { get; set; } = OptionFormatter.Default;
-
-    /// <summary>The most bytes that entries and large messages may have together; null: what there is.</summary>
+    /// <summary>Overrides the bytes of available memory for validation. Null queries the machine.</summary>
     internal long? AvailableMemory { get; set; }
 
-    /// <summary>Whether the node takes its slots over when the host starts, and gives them away when it ends.</summary>
-    internal bool HandsOver { get; set; } = true;
+    /// <summary>Whether the node imports its slots when the host starts, and migrates them when it stops.</summary>
+    internal bool MigratesSlots { get; set; } = true;
 
-    /// <summary>Whether a node that owns nothing refuses to start if the owners lack one of its groups.</summary>
-    internal bool ChecksGroups { get; set; } = true;
+    /// <summary>Whether a lite member fails to start if the other members lack one of its groups.</summary>
+    internal bool VerifiesClusterGroups { get; set; } = true;
 
-    /// <summary>The settings of etcd; null: the application does not have its package.</summary>
+    /// <summary>The etcd settings, or null if the application has not called <c>UseEtcd</c>.</summary>
     internal IServiceDiscoveryOptions? Etcd { get; set; }
 
-    /// <summary>Lists the addresses of this machine.</summary>
+    /// <summary>Returns the IP addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
-    /// <summary>Where this node asks for the members: its seeds, the DNS name, or etcd.</summary>
-    internal HostPort[] Contacts => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
+    /// <summary>The addresses that this node contacts to discover members: the DNS name, seeds or etcd.</summary>
+    internal HostPort[] DiscoveryAddresses => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
 
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
 
-    /// <summary>Whether other members may be there.</summary>
-    internal bool HasPeers => Members.Count > 1 || Membership is not null || Contacts.Length > 0;
+    /// <summary>Whether the options refer to any member other than this node.</summary>
+    internal bool HasPeers => Members.Count > 1 || Membership is not null || DiscoveryAddresses.Length > 0;
 
-    /// <summary>Whether members find each other: there is no list, and others can reach this node.</summary>
-    internal bool FindsMembers =>
-        Members.Count == 0 && Membership is null && (Contacts.Length > 0 || PeerEndpoint is { Port: > 0 });
+    /// <summary>Whether members are discovered by gossip, DNS or etcd, instead of a list or custom provider.</summary>
+    internal bool UsesDiscovery =>
+        Members.Count == 0 && Membership is null && (DiscoveryAddresses.Length > 0 || PeerEndpoint is { Port: > 0 });
 
-    internal int OwnPort => PeerEndpoint is { Port: > 0 } endpoint ? endpoint.Port : Dns?.Port ?? UsualPort;
+    /// <summary>This node's entry in <see cref="Members"/>, or null if it is not listed.</summary>
+    internal Member? OwnEntry => Members.FirstOrDefault(member => member?.Name == Name);
 
-    /// <summary>Adds a group, or changes one that is there.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="configure">What differs from the defaults, or from what the group is so far.</param>
+    /// <summary>The peer port that this node advertises if no address is configured.</summary>
+    internal int OwnPort => PeerEndpoint is { Port: > 0 } endpoint ? endpoint.Port : Dns?.Port ?? DefaultPeerPort;
+
+    /// <summary>Adds a group, or configures the existing group with that name.</summary>
+    /// <param name="name">The name of the group.</param>
+    /// <param name="configure">Sets the group's options.</param>
+    /// <returns>These options, for chaining.</returns>
     public PinyonOptions AddGroup(string name, Action<GroupOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        int place = 0;
-        while (place < Groups.Count && !string.Equals(Groups[place]?.Name, name, StringComparison.Ordinal)) place++;
-        if (place == Groups.Count) Groups.Add(new GroupOptions { Name = name });
-        configure?.Invoke(Groups[place]);
+        GroupOptions group = GetOrAddGroup(name);
+        configure?.Invoke(group);
         return this;
     }
 
-    /// <summary>How this node proves that it is a member; null: it does not.</summary>
-    internal PeerIdentity? CreateIdentity(ILoggerFactory loggers, TimeProvider time) =>
-        PeerSecretFile is { } secret ? PeerIdentity.FromSecret(Name, secret, loggers, time)
-        : PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time)
-        : null;
+    /// <summary>
+    /// Returns the options of a group for modification. An existing instance is replaced by a copy, because the
+    /// application may have added the same instance to several nodes.
+    /// </summary>
+    internal GroupOptions GetOrAddGroup(string name)
+    {
+        for (int i = 0; i < Groups.Count; i++)
+        {
+            if (Groups[i]?.Name == name) return Groups[i] = Groups[i].Clone();
+        }
 
-    /// <summary>The members as a source: the list, or this node alone.</summary>
-    internal IMembershipProvider ListedMembers() =>
+        Groups.Add(new GroupOptions { Name = name });
+        return Groups[^1];
+    }
+
+    /// <summary>Returns the name by which validation errors refer to an option.</summary>
+    internal string Describe(string key, string? group = null) => DescribeOption(key, group);
+
+    /// <summary>Loads the secret or certificate that authenticates this node, or returns null without one.</summary>
+    internal PeerIdentity? CreateIdentity(ILoggerFactory loggers, TimeProvider time)
+    {
+        if (PeerSecretFile is { } secret) return PeerIdentity.FromSecret(Name, secret, loggers, time);
+        return PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time) : null;
+    }
+
+    /// <summary>Creates a membership provider for <see cref="Members"/>, or for this node alone.</summary>
+    internal IMembershipProvider CreateStaticMembership() =>
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
 
-    /// <summary>The same, for the node.</summary>
     internal PinyonNodeOptions ToNodeOptions(IMembershipProvider membership, IPeerTransport transport) => new()
     {
         Name = Name,
@@ -197,6 +233,6 @@ public sealed class PinyonOptions
         MemoryBytes = MemoryBytes,
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
-        Groups = Groups.Count > 0 ? [.. Groups] : _defaults.Groups,
+        Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],
     };
 }

@@ -50,7 +50,7 @@ public static class PinyonServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(host);
         return host.Services.AddPinyon(key, configure ?? (_ => { }))
-            .Bind(host.Configuration.GetSection($"{SectionName}:{PinyonSection.CachesKey}:{key}"));
+            .Bind(host.Configuration.GetSection($"{SectionName}:{PinyonOptionsBinder.CachesKey}:{key}"));
     }
 
     /// <summary>
@@ -109,7 +109,7 @@ public static class PinyonServiceCollectionExtensions
         services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateNode(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreatePeerPort(provider, (string?)name));
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<NodeHostedService>(key));
-        return builder.Configure(static options => options.MachineAddresses = OwnAddress.OfInterfaces);
+        return builder.Configure(static options => options.MachineAddresses = OwnAddress.GetMachineAddresses);
     }
 
     private static CacheGroup ResolveGroup(IServiceProvider provider, string name)

@@ -92,7 +92,7 @@ public static class PinyonAspireExtensions
         for (int number = 2; number <= servers; number++)
         {
             var next = builder.AddExecutable($"{name}-{number}", resource.Command, resource.WorkingDirectory);
-            next.WithParentRelationship(first).WaitFor(first).WithEnvironment("PINYON__JOIN", GetSeedAddress(first));
+            next.WithParentRelationship(first).WaitFor(first).WithEnvironment("PINYON__SEEDS", GetSeedAddress(first));
             AddServer(resource, next, groups);
         }
 
@@ -105,7 +105,7 @@ public static class PinyonAspireExtensions
             .WithArgs("--name", server.Resource.Name, "--cluster", GetClusterName(server.ApplicationBuilder, cluster.Name))
             .WithArgs(groups is null ? [] : new[] { "--groups", groups })
             .WithHttpEndpoint(env: "PINYON__HTTP")
-            .WithEndpoint(name: PeerEndpointName, env: "PINYON__PEER_LISTEN")
+            .WithEndpoint(name: PeerEndpointName, env: "PINYON__PEER_ENDPOINT")
             .WithHttpHealthCheck("/healthz")
             .ExcludeFromManifest());
     }

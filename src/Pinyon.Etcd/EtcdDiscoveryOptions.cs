@@ -1,8 +1,8 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Etcd;
 
@@ -12,7 +12,6 @@ namespace Pinyon.Etcd;
 /// </summary>
 internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscoveryOptions
 {
-    private readonly List<string> _errors = [];
     private string[] _endpoints = endpoints;
     private EtcdOptions _options = new() { Endpoints = [] };
 
@@ -20,31 +19,31 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
 
     private IEnumerable<Uri> Uris => _endpoints.Select(ParseUri).OfType<Uri>();
 
-    public void Read(IConfiguration section)
+    public void Read(SettingReader reader)
     {
-        var reader = new SectionReader(section, _errors);
-        if (reader.OwnText is { Length: > 0 }) reader.Refuse("this is a section, not a value. Set its Endpoints.");
-        string[] configured = [.. reader.List(nameof(_options.Endpoints)).Select(item => item.Text)];
-        if (configured.Length > 0) _endpoints = configured;
-        _options = _options with
-        {
-            LeaseTime = reader.Value<TimeSpan>(nameof(_options.LeaseTime)) ?? _options.LeaseTime,
-            CaCertificateFile = reader.Text(nameof(_options.CaCertificateFile)) ?? _options.CaCertificateFile,
-            CertificateFile = reader.Text(nameof(_options.CertificateFile)) ?? _options.CertificateFile,
-            KeyFile = reader.Text(nameof(_options.KeyFile)) ?? _options.KeyFile,
-        };
-        reader.RefuseOthers();
+        reader.FlattenList(nameof(_options.Endpoints));
+        reader.Bind(
+            nameof(_options.Endpoints),
+            text => ListOf(text, ServerUrl),
+            urls => _endpoints = [.. urls.Select(url => url.OriginalString)]);
+        reader.Bind(nameof(_options.LeaseTime), Duration, time => _options = _options with { LeaseTime = time });
+        BindFile(nameof(_options.CaCertificateFile), path => _options with { CaCertificateFile = path });
+        BindFile(nameof(_options.CertificateFile), path => _options with { CertificateFile = path });
+        BindFile(nameof(_options.KeyFile), path => _options with { KeyFile = path });
+        reader.RejectUnknownKeys();
+
+        void BindFile(string key, Func<string, EtcdOptions> update) =>
+            reader.Bind(key, FileName, path => _options = update(path));
     }
 
     public IEnumerable<string> Validate(string clusterName)
     {
-        foreach (string error in _errors) yield return error;
         foreach (string text in _endpoints.Where(text => ParseUri(text) is null))
         {
-            yield return $"Etcd: '{text}' is not an address like http://10.0.0.5:2379.";
+            yield return $"'{text}' is not an address like http://10.0.0.5:2379.";
         }
 
-        if (Uris.Any() && CreateOptions(clusterName).Validate() is { } optionsError) yield return $"Etcd: {optionsError}";
+        if (Uris.Any() && CreateOptions(clusterName).Validate() is { } error) yield return error;
     }
 
     public IJoinableMembershipProvider CreateProvider(

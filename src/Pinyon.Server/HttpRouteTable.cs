@@ -23,7 +23,7 @@ internal sealed class HttpRouteTable
     private static readonly RequestError NotFoundOnApiPort = RequestError.NotFound("This port serves only /api?key={key}.");
 
     public HttpRouteTable(
-        DialectOptions options,
+        CompatibilityApiOptions options,
         IReadOnlyDictionary<string, Keyspace> keyspaces,
         MemberList members,
         AdminRoutes adminRoutes,

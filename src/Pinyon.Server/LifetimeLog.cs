@@ -1,6 +1,5 @@
 using System.Net;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Table;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server;
@@ -38,11 +37,11 @@ internal sealed partial class LifetimeLog(
         bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
         if (hasUnencryptedTokens && !IPAddress.IsLoopback(exposedAddress.Address))
         {
-            LogUnencryptedTokens(_logger, exposedAddress, Settings.HttpCert.Flag, Settings.HttpKey.Flag);
+            LogUnencryptedTokens(_logger, exposedAddress, "--http-cert", "--http-key");
         }
 
         if (options.ApiPort is { } api) LogApiPort(_logger, api);
-        LogMembers(_logger, node.Members.Length, node.RingChecksum, options.MemoryBytes >> 20);
+        LogMembers(_logger, node.Members.Length, node.RingChecksum, options.Node.MemoryBytes >> 20);
         return Task.CompletedTask;
     }
 

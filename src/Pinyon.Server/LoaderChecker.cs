@@ -1,7 +1,7 @@
 using Pinyon.Loading;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Groups;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Text;
 
 namespace Pinyon.Server;
 
@@ -38,7 +38,7 @@ internal sealed partial class LoaderChecker(
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => Task.WhenAll(
         options.Groups.Where(group => group.Database is not null).Select(group => CheckAndLogAsync(group, stoppingToken)));
 
-    private async Task CheckAndLogAsync(GroupSetting group, CancellationToken stoppingToken)
+    private async Task CheckAndLogAsync(ConfiguredGroup group, CancellationToken stoppingToken)
     {
         ILogger logger = loggers.CreateLogger("Pinyon");
         CheckResult checkResult = await CheckGroupAsync(group, groups, time, stoppingToken);
@@ -47,7 +47,7 @@ internal sealed partial class LoaderChecker(
     }
 
     private static async Task<CheckResult> CheckGroupAsync(
-        GroupSetting setting, ServerGroups groups, TimeProvider time, CancellationToken cancellationToken)
+        ConfiguredGroup setting, ServerGroups groups, TimeProvider time, CancellationToken cancellationToken)
     {
         GroupOptions group = groups.All.First(group => group.Name == setting.Options.Name);
         if (group.Loader is null) return new CheckResult(group.Name, Succeeded: true, "It has no loader.");

@@ -22,10 +22,10 @@ if (configuration.Health is { } health)
 
 if (configuration.Options is not { } options)
 {
-    return PrintStartupErrors(configuration.Faults);
+    return PrintStartupErrors(configuration.Errors);
 }
 
-if (options.OnlyChecks)
+if (options.IsCheckOnly)
 {
     return await LoaderChecker.RunCheckCommandAsync(options, Console.Out, TimeProvider.System);
 }
@@ -48,6 +48,6 @@ static int PrintStartupErrors(IEnumerable<string> errors)
         Console.Error.WriteLine($"pinyon-server: {error}");
     }
 
-    Console.Error.WriteLine("pinyon-server: not started; --help lists the settings.");
+    Console.Error.WriteLine("pinyon-server: not started; --help-all lists the settings.");
     return ExitCodes.BadConfiguration;
 }

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Etcd;
 using Pinyon.Membership.Dns;
@@ -121,7 +122,7 @@ internal static class ServerHost
                 group => group.Name,
                 group => new Keyspace(provider.GetRequiredService<PinyonNode>().GetGroup(group.Name)),
                 StringComparer.Ordinal));
-        services.AddSingleton(options.Dialects);
+        services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
@@ -133,7 +134,7 @@ internal static class ServerHost
     }
 
     private static long GetRequestBodyBudget(ServerOptions options) =>
-        Math.Max(2 * options.MaxBodyBytes, options.MemoryBytes / 4);
+        Math.Max(2 * options.MaxBodyBytes, options.Node.MemoryBytes / 4);
 
     private static void ConfigureServices(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
@@ -143,10 +144,7 @@ internal static class ServerHost
         services.AddSingleton<ServerGroups>();
         // Register before the node, so that warnings are logged before the node's startup, which can take seconds.
         services.AddHostedService<LifetimeLog>();
-        services.AddPinyon(options.Describe);
-        services.AddOptions<PinyonOptions>().Configure<ServerGroups>(
-            (pinyon, groups) => groups.All.ToList().ForEach(pinyon.Groups.Add));
-        AddMembership(services, options, time);
+        AddNode(services, options, time);
         services.AddSingleton(provider => new TokenAuthenticator(
             options.HttpSecurity.TokensFile, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time));
         if (options.HttpSecurity.Certificate is { } certificate)
@@ -162,28 +160,27 @@ internal static class ServerHost
     }
 
     /// <summary>
-    /// Registers the configured membership provider (file, DNS or etcd), if any. The node resolves the provider from
-    /// the services, as it does in any application, and the host disposes the provider.
+    /// Registers the cache node with the options that were read at startup, and completes those options with the
+    /// objects that the host owns: the loaders, and the membership provider for a members file.
     /// </summary>
-    private static void AddMembership(IServiceCollection services, ServerOptions options, TimeProvider time)
+    private static void AddNode(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
-        if (options.MembersFile is { } file)
+        services.AddSingleton<IOptionsFactory<PinyonOptions>, NodeOptionsFactory>();
+        OptionsBuilder<PinyonOptions> node = services.AddPinyon(_ => { }).Options;
+        node.Configure<ServerGroups>((pinyon, groups) =>
         {
-            services.AddSingleton<IMembershipProvider>(provider => new FileMembership(
-                file, options.Members, time, provider.GetRequiredService<ILogger<FileMembership>>()));
-        }
-        else if (options.Dns is { } name)
+            pinyon.Groups.Clear();
+            foreach (GroupOptions group in groups.All) pinyon.Groups.Add(group);
+        });
+
+        if (options.MembersFile is not { } file) return;
+        services.AddSingleton<IMembershipProvider>(provider => new FileMembership(
+            file, options.InitialMembers, time, provider.GetRequiredService<ILogger<FileMembership>>()));
+        node.Configure<IMembershipProvider>((pinyon, membership) =>
         {
-            services.AddSingleton<IMembershipProvider>(provider => new DnsMembership(
-                options.Members[0], name, provider.GetRequiredService<PeerTransport>(),
-                provider.GetRequiredService<ILoggerFactory>(), time));
-        }
-        else if (options.Etcd is { } etcd)
-        {
-            services.AddSingleton<IMembershipProvider>(provider => new EtcdMembership(
-                options.Members[0], etcd, provider.GetRequiredService<PeerTransport>(),
-                provider.GetRequiredService<ILoggerFactory>(), time));
-        }
+            pinyon.Members.Clear();
+            pinyon.Membership = membership;
+        });
     }
 
     private static void ConfigureLogging(ILoggingBuilder logging, ServerOptions options)
@@ -197,7 +194,7 @@ internal static class ServerHost
         // creates an activity and a logging scope per request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
-        if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, options.Name);
+        if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, options.Node.Name);
 
         // Wrap every logger provider in a rate limiter, so that clients cannot flood the log.
         foreach (var provider in logging.Services.Where(each => each.ServiceType == typeof(ILoggerProvider)).ToList())

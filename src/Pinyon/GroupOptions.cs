@@ -1,134 +1,159 @@
+using Pinyon.Store.Eviction;
 using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>What a group is: where its values come from, how long they stay, and how much it may hold.</summary>
-/// <remarks>Members may run with different options of one group; an entry follows those of its owner.</remarks>
+/// <summary>The options of a cache group: its loader, expiration, memory share, replication and eviction.</summary>
+/// <remarks>
+/// A node copies the options when it is created, so later changes have no effect. If members have different options
+/// for the same group, each entry follows the options of its owner.
+/// </remarks>
+/// <example>
+/// <code>
+/// builder.AddPinyon().AddGroup("sessions", group =>
+/// {
+///     group.TimeToIdle = TimeSpan.FromMinutes(20);
+///     group.ReplicaCount = 1;
+/// });
+/// </code>
+/// </example>
 public sealed class GroupOptions
 {
-    private const int MaxName = 255;
+    private const int MaxNameLength = 255;
+    private const double MaxJitterRatio = 0.1;
+    private const int MaxReplicaCount = 3;
+    private const int ConcurrentLoadsLimit = 10_000;
 
-    private const double MaxJitter = 0.10;
-
-    private const int MaxReplicas = 3;
-
-    private const int MaxLoads = 10_000;
-
-    /// <summary>The group's name, the same on every member: 1 to 255 characters.</summary>
+    /// <summary>The name of the group, 1 to 255 characters. Every member must use the same name.</summary>
     public required string Name { get; set; }
 
     /// <summary>
-    /// Gets the value of a missing key. Null, the default, with no <see cref="BatchLoader"/> either: a group of plain
-    /// keys and values, in which a missing key is missing.
+    /// Loads the value of a missing key. If this and <see cref="BatchLoader"/> are both null (the default), the group
+    /// contains only the entries that callers write.
     /// </summary>
     public CacheLoader? Loader { get; set; }
 
     /// <summary>
-    /// Gets the values of many missing keys in one call. With <see cref="Loader"/> beside it, that one loads single
-    /// keys. Null, the default: many keys are loaded side by side.
+    /// Loads the values of several missing keys in one call. If <see cref="Loader"/> is also set, it handles single
+    /// keys. The default is null: the keys of a batch are loaded individually and concurrently.
     /// </summary>
     public BatchCacheLoader? BatchLoader { get; set; }
 
     /// <summary>
-    /// How long an entry may be returned that does not say so itself; null, the default: until it is evicted. Higher
-    /// loads less often, at the expense of values that have changed at their origin.
+    /// The time to live of entries that do not specify their own. The default is null: entries stay until they are
+    /// evicted. A longer time causes fewer loads, but changes at the origin take longer to appear.
     /// </summary>
     public TimeSpan? TimeToLive { get; set; }
 
     /// <summary>
-    /// By how much the group's own times are shortened at random, 0 to 0.10, which is also the default: what was kept
-    /// together shall not expire together. Higher spreads the loads more, at the expense of some hits.
+    /// The maximum fraction by which the group's expiration times are randomly shortened, so that entries stored
+    /// together do not expire together. The range is 0 to 0.1, and the default is 0.1.
     /// </summary>
-    public double JitterRatio { get; set; } = MaxJitter;
+    public double JitterRatio { get; set; } = MaxJitterRatio;
 
     /// <summary>
-    /// How long an entry lives after its last touch, if it does not say so itself; null, the default: as long as its
-    /// time to live.
+    /// The sliding expiration of entries that do not specify their own: an entry expires if it is not accessed for
+    /// this long. The default is null: no sliding expiration.
     /// </summary>
     public TimeSpan? TimeToIdle { get; set; }
 
     /// <summary>
-    /// How long it is remembered that a key has no value; default 5 s, zero: not at all. Higher spares the origin
-    /// questions for what it does not have, at the expense of noticing later that it has.
+    /// How long a loader's "not found" result is cached. The default is 5 seconds, and zero disables negative caching.
+    /// A longer time protects the origin from requests for missing keys, but new keys take longer to appear.
     /// </summary>
     public TimeSpan NotFoundTimeToLive { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a call of the loader may take, whatever its callers can wait; default 10 s. Higher lets slow loads
-    /// succeed for patient callers, at the expense of places that hanging ones hold (<see cref="MaxConcurrentLoads"/>).
+    /// The timeout of one loader call, independent of the callers' timeouts. The default is 10 seconds, and the maximum
+    /// is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long.
     /// </summary>
     public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How many calls of the loader run at a time on this node, 1 to 10,000; default 256. The others wait their turn.
-    /// A loader that blocks has a thread of its own for each. Lower protects the origin, at the expense of callers that
-    /// get <see cref="CacheFailure.Busy"/>.
+    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256. Further loads
+    /// are queued, and a blocking loader uses one thread per call. A lower limit protects the origin, but callers may
+    /// fail with <see cref="CacheFailure.Busy"/>.
     /// </summary>
     public int MaxConcurrentLoads { get; set; } = 256;
 
     /// <summary>
-    /// The age at which a loaded value is loaded anew in the background when it is asked for, while the old one serves;
-    /// less than the time to live. Null, the default: never. Lower keeps values fresher, at the expense of more loads.
+    /// The age after which a read reloads a value in the background, while the old value is still served. It must be
+    /// less than <see cref="TimeToLive"/>, and requires a loader. The default is null: no background refresh.
     /// </summary>
     public TimeSpan? RefreshAfter { get; set; }
 
     /// <summary>
-    /// How long beyond its time to live a loaded value still serves if it cannot be loaded anew; default zero. Higher
-    /// outlasts a longer failure of the origin, at the expense of returning values that are that much older.
+    /// How long after its expiration a loaded value may still be served if reloading it fails. The default is zero.
+    /// A longer time survives longer outages of the origin, but returns older values.
     /// </summary>
     public TimeSpan StaleIfError { get; set; }
 
     /// <summary>
-    /// The group's share of the node's memory against the shares of the other groups, above 0; default 1. Higher keeps
-    /// more of this group, at the expense of the others.
+    /// The group's share of the node's memory, relative to the shares of the other groups. It must be greater than
+    /// zero, and the default is 1.
     /// </summary>
     public double CapacityShare { get; set; } = 1;
 
     /// <summary>
-    /// How many further members keep every entry besides its owner, 0 to 3, as far as there are so many; default 0.
-    /// They answer reads while the owner cannot be reached. Higher outlasts the loss of more members, at the expense of
-    /// as much memory again for each, of a call to each for a write, and of a second that a write waits for one that is
-    /// silent: then it is acknowledged without it, and <see cref="ReplicaStatistics.Skipped"/> counts that.
+    /// The number of members that store each entry in addition to its owner, from 0 (the default) to 3. Replicas serve
+    /// reads while the owner is unreachable.
     /// </summary>
+    /// <remarks>
+    /// Each replica costs another copy of the data and one more call per write. A write waits up to one second for an
+    /// unresponsive replica, and is then acknowledged without it and counted in
+    /// <see cref="ReplicaStatistics.Skipped"/>. A cluster with too few members uses all of them.
+    /// </remarks>
     public int ReplicaCount { get; set; }
 
     /// <summary>
-    /// Whether a write is acknowledged when its replicas have it, the default, or as soon as its owner has. False saves
-    /// writers a round trip, at the expense of the last writes of an owner that is killed: older values are back then.
+    /// Whether a write is acknowledged only after the replicas have stored it. The default is true. False saves a round
+    /// trip, but if the owner crashes, its most recent writes are lost and older values reappear.
     /// </summary>
     public bool WaitForReplicas { get; set; } = true;
 
     /// <summary>
-    /// Whether nodes keep copies of keys that are read often, to answer without asking their owner; a write ends them
-    /// before it is acknowledged. Default: yes. This sets an eighth of the group's memory aside for copies and a
-    /// sixty-fourth to remember the holders, in a cluster of one too, and writes of copied keys wait for them.
+    /// Whether nodes cache frequently read entries of other members, and serve them without calling the owner. The
+    /// default is true.
     /// </summary>
+    /// <remarks>
+    /// A write invalidates the near-cache entries of its key before it is acknowledged. The near cache reserves 1/8 of
+    /// the group's memory for entries and 1/64 for tracking lease holders, even in a single-node cluster.
+    /// </remarks>
     public bool EnableNearCache { get; set; } = true;
 
     /// <summary>
-    /// How often a key must be read per second, at its owner, for others to keep copies of it; default 100, zero: all
-    /// keys that are read. A hundred reads cost the owner less than a thousandth of a core; a copy costs it one in ten
-    /// seconds, and a call for each write. Lower spares more reads, at the expense of writes that wait for holders.
+    /// The read rate, measured at the owner, from which other nodes keep a key in their near caches. The default is 100
+    /// reads per second, and zero admits every key that is read.
     /// </summary>
+    /// <remarks>
+    /// 100 reads per second cost the owner less than 0.1% of a core. A near-cache entry costs the owner one read every
+    /// ten seconds, and an invalidation that each write must wait for.
+    /// </remarks>
     public double NearCacheMinReadsPerSecond { get; set; } = 100;
 
-    /// <summary>Which entries are evicted when the group's share is full; default w-tinylfu.</summary>
+    /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
     public EvictionPolicyKind Eviction { get; set; } = EvictionPolicyKind.WTinyLfu;
 
     /// <summary>
-    /// The most entries that this node keeps of the group, replicas and known absences included, hot copies not; 0, the
-    /// default: as many as fit its share. Lower evicts earlier, at the expense of memory that stays unused.
+    /// The maximum number of the group's entries on this node, including replicated and negative cache entries, but not
+    /// near-cache entries. The default is 0: only the memory limits the group.
     /// </summary>
     public int MaxEntries { get; set; }
 
-    /// <inheritdoc cref="Store.StoreOptions.MidpointOldPercent"/>
+    /// <summary>
+    /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the size of the old segment, where new entries are inserted,
+    /// as a percentage of the list. The range is 5 to 95, and the default is 37.
+    /// </summary>
     public int MidpointOldPercent { get; set; } = 37;
 
-    /// <inheritdoc cref="Store.StoreOptions.MidpointOldTime"/>
+    /// <summary>
+    /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the minimum age at which a hit promotes an entry from the old
+    /// segment to the young segment. The range is zero to one day, and the default is 1 second.
+    /// </summary>
     public TimeSpan MidpointOldTime { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Where the loader runs. Null, the default: on threads of its own. A simulation has all that runs in one place.
+    /// The scheduler that runs loader calls, or null for dedicated threads. Simulations set it to stay deterministic.
     /// </summary>
     internal TaskScheduler? LoadScheduler { get; set; }
 
@@ -137,53 +162,51 @@ public sealed class GroupOptions
     /// <summary>Returns a copy of these options. The copy shares the loader delegates.</summary>
     public GroupOptions Clone() => (GroupOptions)MemberwiseClone();
 
-    /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
-    /// <returns>An empty list if the options are good.</returns>
-    public IReadOnlyList<string> Validate() => Validate(OptionFormatter.Default);
+    /// <summary>Validates the options.</summary>
+    /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
+    public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
 
-    /// <inheritdoc cref="Validate()"/>
-    internal IReadOnlyList<string> Validate(OptionFormatter words)
+    internal List<OptionError> FindErrors()
     {
-        List<string> faults = [];
-        Check(Name is { Length: >= 1 and <= MaxName } && !string.IsNullOrWhiteSpace(Name),
-            nameof(Name), $"must have 1 to {MaxName} characters, and not only spaces");
-        Check(StrictUtf8.GetValidationError(Name) is null, nameof(Name), $"{StrictUtf8.GetValidationError(Name)}");
-        CheckTime(TimeToLive is null || TimeToLive > TimeSpan.Zero,
-            nameof(TimeToLive), "must be more than zero", TimeToLive);
-        Check(JitterRatio is >= 0 and <= MaxJitter,
-            nameof(JitterRatio), $"must be 0 to {MaxJitter:0.00}, and is {JitterRatio}");
-        CheckTime(TimeToIdle is null || TimeToIdle > TimeSpan.Zero,
-            nameof(TimeToIdle), "must be more than zero", TimeToIdle);
-        CheckTime(NotFoundTimeToLive >= TimeSpan.Zero,
-            nameof(NotFoundTimeToLive), "must not be negative", NotFoundTimeToLive);
-        CheckTime(LoadTimeout > TimeSpan.Zero && LoadTimeout <= TimeSpan.FromDays(1),
-            nameof(LoadTimeout), "must be more than zero and at most a day", LoadTimeout);
-        Check(MaxConcurrentLoads is >= 1 and <= MaxLoads,
-            nameof(MaxConcurrentLoads), $"must be 1 to {MaxLoads}, and is {MaxConcurrentLoads}");
-        CheckTime(RefreshAfter is null || (RefreshAfter > TimeSpan.Zero && !(RefreshAfter >= TimeToLive)),
-            nameof(RefreshAfter), $"must be above zero and below {words.FormatGroupOption(nameof(TimeToLive))}", RefreshAfter);
-        Check(RefreshAfter is null || HasLoader, nameof(RefreshAfter), "needs a loader");
-        CheckTime(StaleIfError >= TimeSpan.Zero, nameof(StaleIfError), "must not be negative", StaleIfError);
-        Check(CapacityShare > 0 && double.IsFinite(CapacityShare),
-            nameof(CapacityShare), $"must be more than zero, and is {CapacityShare}");
-        Check(ReplicaCount is >= 0 and <= MaxReplicas,
-            nameof(ReplicaCount), $"must be 0 to {MaxReplicas}, and is {ReplicaCount}");
-        Check(NearCacheMinReadsPerSecond >= 0,
-            nameof(NearCacheMinReadsPerSecond), $"must not be negative, and is {NearCacheMinReadsPerSecond}");
-        Check(Enum.IsDefined(Eviction), nameof(Eviction), $"is no policy: {(int)Eviction}");
-        Check(MaxEntries >= 0, nameof(MaxEntries), $"must not be negative, and is {MaxEntries}");
-        Check(MidpointOldPercent is >= 5 and <= 95,
-            nameof(MidpointOldPercent), $"must be 5 to 95, and is {MidpointOldPercent}");
-        CheckTime(MidpointOldTime >= TimeSpan.Zero && MidpointOldTime <= TimeSpan.FromDays(1),
-            nameof(MidpointOldTime), "must be zero to a day", MidpointOldTime);
-        return faults;
-
-        void Check(bool holds, string option, string fault)
+        List<OptionError> errors = [];
+        TimeSpan zero = TimeSpan.Zero;
+        TimeSpan day = TimeSpan.FromDays(1);
+        if (string.IsNullOrWhiteSpace(Name) || Name.Length > MaxNameLength)
         {
-            if (!holds) faults.Add($"{words.FormatGroupOption(option)} {fault}.");
+            errors.Add(new(nameof(Name), $"must have 1 to {MaxNameLength} characters, and not only spaces"));
         }
 
-        void CheckTime(bool holds, string option, string rule, TimeSpan? time) =>
-            Check(holds, option, $"{rule}, and is {words.FormatDuration(time.GetValueOrDefault())}");
+        if (StrictUtf8.GetValidationError(Name) is { } encodingError) errors.Add(new(nameof(Name), encodingError));
+        Require(nameof(TimeToLive), TimeToLive, TimeToLive > zero, "greater than zero");
+        Require(nameof(JitterRatio), JitterRatio, JitterRatio is >= 0 and <= MaxJitterRatio, "from 0 to 0.1");
+        Require(nameof(TimeToIdle), TimeToIdle, TimeToIdle > zero, "greater than zero");
+        Require(nameof(NotFoundTimeToLive), NotFoundTimeToLive, NotFoundTimeToLive >= zero, "zero or more");
+        Require(nameof(LoadTimeout), LoadTimeout, LoadTimeout > zero && LoadTimeout <= day,
+            "greater than zero and at most 24h");
+        Require(nameof(MaxConcurrentLoads), MaxConcurrentLoads, MaxConcurrentLoads is >= 1 and <= ConcurrentLoadsLimit,
+            $"from 1 to {ConcurrentLoadsLimit}");
+        Require(nameof(RefreshAfter), RefreshAfter, RefreshAfter > zero && !(RefreshAfter >= TimeToLive),
+            "greater than zero and less than the time to live");
+        if (RefreshAfter is not null && !HasLoader) errors.Add(new(nameof(RefreshAfter), "needs a loader"));
+        Require(nameof(StaleIfError), StaleIfError, StaleIfError >= zero, "zero or more");
+        Require(nameof(CapacityShare), CapacityShare, CapacityShare is > 0 and <= double.MaxValue, "greater than zero");
+        Require(nameof(ReplicaCount), ReplicaCount, ReplicaCount is >= 0 and <= MaxReplicaCount,
+            $"from 0 to {MaxReplicaCount}");
+        Require(nameof(NearCacheMinReadsPerSecond), NearCacheMinReadsPerSecond, NearCacheMinReadsPerSecond >= 0,
+            "zero or more");
+        Require(nameof(Eviction), Eviction, Enum.IsDefined(Eviction), "a defined eviction policy");
+        Require(nameof(MaxEntries), MaxEntries, MaxEntries >= 0, "zero or more");
+        Require(nameof(MidpointOldPercent), MidpointOldPercent, MidpointOldPercent is >= 5 and <= 95, "from 5 to 95");
+        Require(nameof(MidpointOldTime), MidpointOldTime, MidpointOldTime >= zero && MidpointOldTime <= day,
+            "from 0s to 24h");
+        return errors;
+
+        // An option whose value is null is not set, and is therefore valid.
+        void Require(string option, object? value, bool isValid, string requirement)
+        {
+            if (value is null || isValid) return;
+            object shown = value is TimeSpan duration ? Quantity.FormatDuration(duration) : value;
+            errors.Add(new(option, $"must be {requirement}, not {shown}"));
+        }
     }
 }

@@ -109,7 +109,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             };
             foreach (GroupOptions group in options.Groups)
             {
-                NodeLog.GroupMemory(logger, group.Name, options.MemoryOf(group));
+                NodeLog.GroupMemory(logger, group.Name, options.GetGroupMemory(group));
             }
 
             _monitor = new NodeHealthLogger(logger, _node.Counters, this);
@@ -276,7 +276,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     }
 
     private LocalGroup CreateLocalGroup(GroupOptions group, PinyonNodeOptions options) =>
-        new(group, options.MemoryOf(group), options.ReplicaTimeout, _views, _migrations, _node);
+        new(group, options.GetGroupMemory(group), options.ReplicaTimeout, _views, _migrations, _node);
 
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {

@@ -7,18 +7,19 @@ using Pinyon.Text;
 
 namespace Pinyon;
 
-/// <summary>What a node needs to know to take part in a cluster.</summary>
+/// <summary>The options for creating a <see cref="PinyonNode"/> directly, without a host.</summary>
+/// <remarks>The node copies the options when it is created, so later changes have no effect.</remarks>
 public sealed class PinyonNodeOptions
 {
-    /// <summary>The group that a node has by default.</summary>
+    /// <summary>The name of the group that a node has if no groups are configured.</summary>
     public const string DefaultGroup = "default";
 
-    /// <summary>Timers take at most 2^32 - 2 milliseconds: 49 days and 17 hours.</summary>
+    /// <summary>The upper limit of <see cref="RequestTimeout"/>. Timers support 2^32 - 2 ms, or 49.7 days.</summary>
     internal static readonly TimeSpan MaxRequestTimeout = TimeSpan.FromDays(49);
 
-    private static readonly TimeSpan LongestForReplicas = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxReplicaTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>This node's name among the members.</summary>
+    /// <summary>The name of this node, 1 to 255 characters. It must be unique in the cluster.</summary>
     public required string Name { get; set; }
 
     /// <summary>The membership provider. By default, this node is the only member.</summary>
@@ -32,50 +33,50 @@ public sealed class PinyonNodeOptions
     internal IPeerTransport Transport { get; set; } = new NullPeerTransport();
 
     /// <summary>
-    /// Bytes for everything that this node keeps: entries, their keys, index and bookkeeping. Default 256 MB. Higher
-    /// keeps more entries, at the expense of the rest of the process.
+    /// The memory budget in bytes for all groups together, including keys, indexes and bookkeeping. The default is
+    /// 256 MB.
     /// </summary>
     public long MemoryBytes { get; set; } = 256L << 20;
 
     /// <summary>
-    /// How long one request may take, including its hop to the owner; at most 49 days, default 3 s. Lower reports
-    /// trouble sooner, at the expense of requests that would still have been answered.
+    /// The timeout of one cache operation, including the hop to the key's owner. The default is 3 seconds, and the
+    /// maximum is 49 days. A shorter timeout reports failures sooner, but also fails slow requests that would succeed.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The groups, with the same names on every member; they share the memory by their
-    /// <see cref="GroupOptions.CapacityShare"/>. Default: one of plain keys and values, <c>default</c>.
+    /// The cache groups, which divide the memory by their <see cref="GroupOptions.CapacityShare"/>. The default is one
+    /// group without a loader, named <c>default</c>.
     /// </summary>
     public IList<GroupOptions> Groups { get; set; } = [new GroupOptions { Name = DefaultGroup }];
 
     /// <summary>
-    /// The node answers for none of its keys before <see cref="PinyonNode.JoinAsync"/>: others may have them. Default
-    /// false, for the first nodes of a cluster.
+    /// Whether the node waits for <see cref="PinyonNode.JoinAsync"/> before it serves its slots, because other members
+    /// may still have their entries. The default is false, which suits the first nodes of a new cluster.
     /// </summary>
     public bool WaitForJoin { get; set; }
 
     /// <summary>
-    /// How many bytes of entries a second this node brings to others when members change, 1,024 or more; 0, the
-    /// default: no limit. Lower leaves more to clients, at the expense of longer changes. Slots that go to a member
-    /// that joins move at 32 MB a second at most for the first minute in any case.
+    /// The maximum rate, in bytes per second, at which this node migrates entries to other members. It must be at least
+    /// 1,024, or 0 (the default) for no limit. Regardless of this option, migration to a joining member is limited to
+    /// 32 MB per second during the first minute.
     /// </summary>
     public long MigrationBytesPerSecond { get; set; }
 
-    /// <summary>Where time comes from. Default: the system's clocks.</summary>
+    /// <summary>The node's clock and timers. The default is <see cref="TimeProvider.System"/>.</summary>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
-    /// <summary>Where the node logs what becomes of its members. Default: nowhere.</summary>
+    /// <summary>Creates the node's logger. By default, nothing is logged.</summary>
     public ILoggerFactory LoggerFactory { get; set; } = NullLoggerFactory.Instance;
 
-    /// <summary>Makes the meter <c>Pinyon</c>. Null, the default: the node makes its own.</summary>
+    /// <summary>Creates the meter named <c>Pinyon</c>. If null (the default), the node creates its own meter.</summary>
     public IMeterFactory? MeterFactory { get; set; }
 
     /// <summary>
-    /// How long a write waits for replicas. With its wait for holders of copies, it is over before its caller's time.
+    /// How long a write waits for replicas: one second, or a third of <see cref="RequestTimeout"/> if that is less, so
+    /// that the write also has time to invalidate near caches before its caller times out.
     /// </summary>
-    internal TimeSpan ReplicaTimeout =>
-        RequestTimeout / 3 < LongestForReplicas ? RequestTimeout / 3 : LongestForReplicas;
+    internal TimeSpan ReplicaTimeout => RequestTimeout / 3 < MaxReplicaTimeout ? RequestTimeout / 3 : MaxReplicaTimeout;
 
     /// <summary>Returns a copy of these options that has its own copy of each group's options.</summary>
     public PinyonNodeOptions Clone()
@@ -87,57 +88,57 @@ public sealed class PinyonNodeOptions
         return copy;
     }
 
-    /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
-    /// <returns>An empty list if the options are good.</returns>
-    public IReadOnlyList<string> Validate() => Validate(OptionFormatter.Default);
+    /// <summary>Validates the options of the node and of its groups.</summary>
+    /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
+    public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
 
-    /// <inheritdoc cref="Validate()"/>
-    internal IReadOnlyList<string> Validate(OptionFormatter words)
+    internal List<OptionError> FindErrors()
     {
-        List<string> faults = [];
-        Check(Member.IsValidName(Name ?? ""), nameof(Name), $"must have 1 to {Member.MaxNameLength} characters, "
-            + "not only spaces, and no half of a surrogate pair or U+FFFD among them");
-        Check(TimeProvider is not null, nameof(TimeProvider), "must not be null");
-        Check(LoggerFactory is not null, nameof(LoggerFactory), "must not be null");
-        Check(RequestTimeout > TimeSpan.Zero,
-            nameof(RequestTimeout), $"must be more than zero, and is {words.FormatDuration(RequestTimeout)}");
-        Check(RequestTimeout <= MaxRequestTimeout, nameof(RequestTimeout), $"must be at most "
-            + $"{MaxRequestTimeout.Days} days, the longest that timers take, and is {words.FormatDuration(RequestTimeout)}");
-        Check(MigrationBytesPerSecond is 0 or >= 1024, nameof(MigrationBytesPerSecond),
-            $"must be 0 for no limit or at least {words.FormatSize(1024)}, and is {words.FormatSize(MigrationBytesPerSecond)}");
-        Check(Groups is not null, nameof(Groups), "must not be null");
-        Check(Groups?.Any(group => group is null) is not true, nameof(Groups), "has a null in it");
-        if (Groups?.All(group => group is not null) is true) AddFaultsOfGroups(faults, words);
-        return faults;
+        List<OptionError> errors = [];
+        Require(nameof(Name), Member.IsValidName(Name ?? ""), $"must have 1 to {Member.MaxNameLength} characters, "
+            + "not only spaces, and no unpaired surrogate or U+FFFD");
+        Require(nameof(TimeProvider), TimeProvider is not null, "must not be null");
+        Require(nameof(LoggerFactory), LoggerFactory is not null, "must not be null");
+        Require(nameof(RequestTimeout), RequestTimeout > TimeSpan.Zero && RequestTimeout <= MaxRequestTimeout,
+            $"must be greater than zero and at most 49 days, not {Quantity.FormatDuration(RequestTimeout)}");
+        Require(nameof(MigrationBytesPerSecond), MigrationBytesPerSecond is 0 or >= 1024,
+            $"must be 0 for no limit or at least 1KB, not {Quantity.FormatSize(MigrationBytesPerSecond)}");
 
-        void Check(bool holds, string option, string fault)
+        if (Groups is null) errors.Add(new(nameof(Groups), "must not be null"));
+        else if (Groups.Count == 0) errors.Add(new(nameof(Groups), "must contain at least one group"));
+        else if (Groups.Any(group => group is null)) errors.Add(new(nameof(Groups), "must not contain null"));
+        else AddGroupErrors(errors);
+        return errors;
+
+        void Require(string option, bool isValid, string message)
         {
-            if (!holds) faults.Add($"{words.FormatNodeOption(option)} {fault}.");
+            if (!isValid) errors.Add(new(option, message));
         }
     }
 
-    private void AddFaultsOfGroups(List<string> faults, OptionFormatter words)
+    /// <summary>Returns a group's part of <see cref="MemoryBytes"/>, in proportion to its capacity share.</summary>
+    internal long GetGroupMemory(GroupOptions group) =>
+        (long)(MemoryBytes * (group.CapacityShare / Groups.Sum(each => each.CapacityShare)));
+
+    private void AddGroupErrors(List<OptionError> errors)
     {
-        string groups = words.FormatNodeOption(nameof(Groups));
-        if (Groups.Count == 0) faults.Add($"{groups} must have one at least.");
-        faults.AddRange(Groups.CountBy(group => group.Name ?? "", StringComparer.Ordinal)
-            .Where(group => group.Value > 1)
-            .Select(group => $"{groups} names the group '{group.Key}' twice."));
-        string[] ofGroups =
-            [.. Groups.SelectMany(group => group.Validate(words).Select(fault => $"Group '{group.Name}': {fault}"))];
-        faults.AddRange(ofGroups);
-        double smallest = ofGroups.Length > 0 || Groups.Count == 0
+        errors.AddRange(Groups.CountBy(group => group.Name ?? "", StringComparer.Ordinal)
+            .Where(count => count.Value > 1)
+            .Select(count => new OptionError(nameof(Groups), $"names the group '{count.Key}' twice")));
+        OptionError[] groupErrors =
+            [.. Groups.SelectMany(group => group.FindErrors().Select(error => error with { Group = $"{group.Name}" }))];
+        errors.AddRange(groupErrors);
+
+        // The smallest group must get a store's minimum budget. The shares are meaningless if a group is invalid.
+        double smallestFraction = groupErrors.Length > 0
             ? 1
             : Groups.Min(group => group.CapacityShare) / Groups.Sum(group => group.CapacityShare);
-        if (MemoryBytes * smallest < StoreOptions.MinBudgetBytes)
+        if (MemoryBytes * smallestFraction < StoreOptions.MinBudgetBytes)
         {
-            string least = words.FormatMinSize((long)Math.Ceiling(StoreOptions.MinBudgetBytes / smallest));
-            faults.Add($"{words.FormatNodeOption(nameof(MemoryBytes))} must be at least {least} for these groups, "
-                + $"and is {words.FormatSize(MemoryBytes)}.");
+            long minBytes = (long)Math.Ceiling(StoreOptions.MinBudgetBytes / smallestFraction);
+            string min = Quantity.FormatSizeRoundedUp(minBytes);
+            string actual = Quantity.FormatSize(MemoryBytes);
+            errors.Add(new(nameof(MemoryBytes), $"must be at least {min} for these groups, not {actual}"));
         }
     }
-
-    /// <summary>A group's part of the memory, by its share.</summary>
-    internal long MemoryOf(GroupOptions group) =>
-        (long)(MemoryBytes * (group.CapacityShare / Groups.Sum(each => each.CapacityShare)));
 }

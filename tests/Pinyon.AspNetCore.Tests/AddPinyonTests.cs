@@ -78,13 +78,12 @@ public sealed class AddPinyonTests
         var fault = await Should.ThrowAsync<OptionsValidationException>(() => host.StartAsync(Token));
 
         fault.Failures.ShouldBe([
-            "Name must have 1 to 255 characters, not only spaces, and no half of a surrogate pair or U+FFFD among "
-                + "them.",
-            "Groups has a null in it.",
-            "Members has a null in it.",
+            "Name must have 1 to 255 characters, not only spaces, and no unpaired surrogate or U+FFFD.",
+            "Groups must not contain null.",
+            "Members must not contain null.",
             fault.Failures.Last(),
         ]);
-        fault.Failures.Last().ShouldStartWith($"MaxInFlightBytes is {long.MaxValue}, which with MemoryBytes of ");
+        fault.Failures.Last().ShouldStartWith("MaxInFlightBytes is 8388607.9TB, which with MemoryBytes of ");
     }
 
     [Theory]
@@ -92,7 +91,7 @@ public sealed class AddPinyonTests
     [InlineData("")]
     [InlineData("node\ud83d")]
     public void Validate_NameOfNoMember_IsOneFault(string? name) =>
-        PinyonOptionsValidator.FaultsOf(new PinyonOptions { Name = name! }).ShouldHaveSingleItem()
+        PinyonOptionsValidator.FindErrors(new PinyonOptions { Name = name! }).ShouldHaveSingleItem()
             .ShouldStartWith("Name must have 1 to 255 characters");
 
     [Fact]
@@ -103,7 +102,7 @@ public sealed class AddPinyonTests
         options.Members.Add(new Member("b", "[0:0:0:0:0:0:0:1]:1"));
         options.Members.Add(new Member("c", "0.0.0.0:1"));
 
-        PinyonOptionsValidator.FaultsOf(options).ShouldBe(
+        PinyonOptionsValidator.FindErrors(options).ShouldBe(
         [
             "Members puts 'a' and 'b' at one address, [0:0:0:0:0:0:0:1]:1.",
             "Members puts 'c' at 0.0.0.0:1, an address that no other member can connect to.",
@@ -114,15 +113,15 @@ public sealed class AddPinyonTests
     [InlineData(100, 128, 120)]
     [InlineData(-1, 200, 200)]
     [InlineData(100, 200, 300)]
-    public void MemoryFit_DefaultOrWhatIsLeftBesideTheEntries_IsTaken(long memory, long inFlight, long available) =>
-        MemoryFit.Takes(memory << 20, inFlight << 20, available << 20).ShouldBeTrue();
+    public void MemoryLimit_DefaultOrWhatIsLeftBesideTheEntries_IsTaken(long memory, long inFlight, long available) =>
+        MemoryLimit.Fits(memory << 20, inFlight << 20, available << 20).ShouldBeTrue();
 
     [Theory]
     [InlineData(100, 200, 299)]
     [InlineData(1, long.MaxValue >> 20, 1 << 20)]
     [InlineData(500, 129, 400)]
-    public void MemoryFit_MoreThanIsLeft_IsNot(long memory, long inFlight, long available) =>
-        MemoryFit.Takes(memory << 20, inFlight << 20, available << 20).ShouldBeFalse();
+    public void MemoryLimit_MoreThanIsLeft_IsNot(long memory, long inFlight, long available) =>
+        MemoryLimit.Fits(memory << 20, inFlight << 20, available << 20).ShouldBeFalse();
 
     [Fact]
     public void Configuration_EveryKind_IsRead()
@@ -141,7 +140,7 @@ public sealed class AddPinyonTests
             ("Groups:users:MaxEntries", "7"),
             ("Groups:docs:ReplicaCount", "1"));
 
-        PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
+        PinyonOptionsValidator.FindErrors(options).ShouldBeEmpty();
         options.Members.Select(member => member.ToString()).ShouldBe(["node1=10.0.0.1:7946", "node2=10.0.0.2:7946"]);
         (options.MemoryBytes, options.RequestTimeout).ShouldBe((100L << 20, TimeSpan.FromSeconds(5)));
         options.PeerEndpoint!.ToString().ShouldBe("0.0.0.0:7946");
@@ -166,18 +165,18 @@ public sealed class AddPinyonTests
             ("Seeds:0", "10.0.0.1:7946"), ("Seeds:1", "cache.test:1"), ("AdvertisedEndpoint", "10.0.0.2:7946"),
             ("InsecurePeers", "true"));
 
-        PinyonOptionsValidator.FaultsOf(options).ShouldBeEmpty();
+        PinyonOptionsValidator.FindErrors(options).ShouldBeEmpty();
         options.Seeds.ShouldBe([new HostPort("10.0.0.1", 7946), new HostPort("cache.test", 1)]);
         options.AdvertisedEndpoint.ShouldBe(new HostPort("10.0.0.2", 7946));
     }
 
     [Theory]
-    [InlineData("Seeds:0", "10.0.0.1:1", "AdvertisedEndpoint must say at which HOST:PORT the members reach this node")]
+    [InlineData("Seeds:0", "10.0.0.1:1", "The machine has several IPv4 addresses, or none; set AdvertisedEndpoint")]
     [InlineData("PeerEndpoint", "0.0.0.0:1", "PeerEndpoint is 0.0.0.0:1, an address that no other member can ")]
-    [InlineData("Seeds:0", "nowhere", "Pinyon:Seeds:0: 'nowhere' is not an address of the form HOST:PORT")]
-    [InlineData("AdvertisedEndpoint", "nowhere", "Pinyon:AdvertisedEndpoint cannot be read as an address like ")]
+    [InlineData("Seeds:0", "nowhere", "Pinyon:Seeds takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'")]
+    [InlineData("AdvertisedEndpoint", "nowhere", "Pinyon:AdvertisedEndpoint takes HOST:PORT, such as ")]
     public void Configuration_ThatOthersCouldNotReach_IsRefusedWithTheFix(string key, string value, string fault) =>
-        PinyonOptionsValidator.FaultsOf(Read((key, value))).ShouldContain(text => text.StartsWith(fault));
+        PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.StartsWith(fault));
 
     [Fact]
     public void Configuration_GroupThatCodeHasToo_WinsAndKeepsTheRest()
@@ -190,27 +189,27 @@ public sealed class AddPinyonTests
             group.TimeToLive = TimeSpan.FromMinutes(1);
         });
 
-        PinyonSection.Read(Section(("Groups:users:TimeToLive", "00:10:00")), options);
+        PinyonOptionsBinder.Bind(Section(("Groups:users:TimeToLive", "00:10:00")), options);
 
         GroupOptions users = options.Groups.ShouldHaveSingleItem();
         (users.TimeToLive, users.Loader).ShouldBe((TimeSpan.FromMinutes(10), loader));
     }
 
     [Theory]
-    [InlineData("MemoryBites", "1", "MemoryBites is not known")]
-    [InlineData("MemoryBytes", "512MB", "MemoryBytes cannot be read as a number without a unit: '512MB'")]
-    [InlineData("RequestTimeout", "3", "RequestTimeout cannot be read as a time like 00:05:00: '3'")]
-    [InlineData("Members", "a=127.0.0.1:1", "Members is a section with a key for each of them, and is the text")]
-    [InlineData("Groups", "users", "Groups is a section with a key for each of them, and is the text 'users'")]
-    [InlineData("Members:node1", "nowhere", "Members:node1: 'nowhere' is not an address")]
-    [InlineData("Groups:users:TTL", "1", "Groups:users:TTL is not known")]
-    [InlineData("Groups:users:Eviction", "mru", "Groups:users:Eviction must be one of w-tinylfu, lru, ")]
+    [InlineData("MemoryBites", "1", "MemoryBites is not a setting; did you mean MemoryBytes?")]
+    [InlineData("MemoryBytes", "512XB", "MemoryBytes takes a size such as 64KB, 256MB or 1GB, not '512XB'")]
+    [InlineData("RequestTimeout", "3", "RequestTimeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '3'")]
+    [InlineData("Members", "127.0.0.1:1", "Members takes entries of the form NAME=HOST:PORT, not '127.0.0.1:1'")]
+    [InlineData("Groups", "users;tll=1s", "Groups (group 'users') tll is not a setting; did you mean ttl?")]
+    [InlineData("Members:node1", "nowhere", "Members takes entries of the form NAME=HOST:PORT, not 'node1=nowhere'")]
+    [InlineData("Groups:users:TTL", "1", "Groups:users:TTL is not a setting; did you mean TimeToLive?")]
+    [InlineData("Groups:users:Eviction", "mru", "Groups:users:Eviction takes one of w-tinylfu, lru, ")]
     public void Configuration_ThatIsWrong_IsNamedByItsKey(string key, string value, string fault) =>
-        PinyonOptionsValidator.FaultsOf(Read((key, value))).ShouldContain(text => text.Contains($"Pinyon:{fault}"));
+        PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.Contains($"Pinyon:{fault}"));
 
     [Fact]
     public void Validate_NameThatIsNoMember_SaysWhoTheMembersAre() =>
-        PinyonOptionsValidator.FaultsOf(Read(("Name", "node9"), ("Members:node1", "10.0.0.1:7946")))
+        PinyonOptionsValidator.FindErrors(Read(("Name", "node9"), ("Members:node1", "10.0.0.1:7946")))
             .ShouldHaveSingleItem()
             .ShouldBe("Members has no entry for this node: Name is 'node9', and the list names 'node1'.");
 
@@ -258,7 +257,7 @@ public sealed class AddPinyonTests
     private static PinyonOptions Read(params (string Key, string Value)[] settings)
     {
         var options = new PinyonOptions();
-        PinyonSection.Read(Section(settings), options);
+        PinyonOptionsBinder.Bind(Section(settings), options);
         return options;
     }
 

@@ -27,7 +27,7 @@ public sealed class TimeProviderTests : IDisposable
         {
             options.Name = "a";
             options.MemoryBytes = 64 << 20;
-            options.HandsOver = false;   // the other member is silent, and time stands still
+            options.MigratesSlots = false;   // the other member is silent, and time stands still
             options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, 0);
             options.Members.Add(new Member("a", "127.0.0.1:1"));
             options.Members.Add(new Member("b", _silent.LocalEndpoint.ToString()!));

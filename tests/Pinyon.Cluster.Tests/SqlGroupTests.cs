@@ -26,7 +26,7 @@ public sealed class SqlGroupTests : IDisposable
         string groups = $$"""
             { "users": { {{from}}, "Query": "SELECT v FROM t WHERE k = @key;" },
               "huge": { {{from}}, "Query": "SELECT {{huge}} FROM t WHERE k = @key",
-                        "MaxLoad": "1KB", "LoadTimeout": "25s" } }
+                        "MaxValueSize": "1KB", "LoadTimeout": "25s" } }
             """;
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--groups", groups, "--request-timeout", "30s", "--log-level", "debug");

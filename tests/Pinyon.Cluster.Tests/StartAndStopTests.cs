@@ -58,7 +58,8 @@ public sealed class StartAndStopTests
     }
 
     [Theory]
-    [InlineData("--help", "--static NAME=HOST:PORT")]
+    [InlineData("--help", "--join HOST:PORT")]
+    [InlineData("--help-all", "--static NAME=HOST:PORT")]
     [InlineData("--version", "pinyon-server ")]
     public async Task Start_AskedForAText_PrintsItAndExitsWith0(string flag, string part)
     {

@@ -37,9 +37,9 @@ public sealed class UseEtcdTests
 
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Failures.ShouldBe(
         [
-            "Pinyon:Etcd:Key is not known; there is Endpoints, LeaseTime, CaCertificateFile, CertificateFile, KeyFile.",
-            "Etcd: 'etcd:2379' is not an address like http://10.0.0.5:2379.",
-            "Etcd: LeaseTime must be 2 s to 1 h, but is 00:00:01.",
+            "Pinyon:Etcd:Key is not a setting; did you mean KeyFile?",
+            "Etcd cannot be used: 'etcd:2379' is not an address like http://10.0.0.5:2379.",
+            "Etcd cannot be used: LeaseTime must be 2 s to 1 h, but is 00:00:01.",
         ]);
     }
 

@@ -38,10 +38,10 @@ public sealed class HttpDialectsTests
         foreach (HttpRoute route in (await RoutesAsync()).Where(route => route.Path.Contains('/')))
         {
             string flag = route.Path == "cache/" ? "--geecache-path" : "--basepath";
-            scene.FaultsOf(flag, route.Path.Split('/')[0]).ShouldHaveSingleItem().ShouldContain(" overlaps with ");
+            scene.ErrorsOf(flag, route.Path.Split('/')[0]).ShouldHaveSingleItem().ShouldContain(" overlaps with ");
         }
 
-        scene.FaultsOf("--geecache-path", "/a/b", "--basepath", "/a")
+        scene.ErrorsOf("--geecache-path", "/a/b", "--basepath", "/a")
             .ShouldBe(["--basepath /a/ overlaps with /a/b/; choose another path."]);
     }
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
+using Pinyon.Text;
 
 namespace Pinyon.Tests;
 
@@ -21,26 +22,26 @@ public sealed class GroupOptionsTests
             "Name must have 1 to 255 characters, and not only spaces."
         },
         { Good.With(group => group.Name = "g\ud83d"), "Name has half of a surrogate pair, U+D83D, at position 1." },
-        { Good.With(group => group.TimeToLive = TimeSpan.Zero), "TimeToLive must be more than zero, " },
-        { Good.With(group => group.JitterRatio = 0.2), "JitterRatio must be 0 to 0.10, and is 0.2." },
-        { Good.With(group => group.JitterRatio = double.NaN), "JitterRatio must be 0 to 0.10, and is NaN." },
-        { Good.With(group => group.TimeToIdle = TimeSpan.Zero), "TimeToIdle must be more than zero, " },
+        { Good.With(group => group.TimeToLive = TimeSpan.Zero), "TimeToLive must be greater than zero, " },
+        { Good.With(group => group.JitterRatio = 0.2), "JitterRatio must be from 0 to 0.1, not 0.2." },
+        { Good.With(group => group.JitterRatio = double.NaN), "JitterRatio must be from 0 to 0.1, not NaN." },
+        { Good.With(group => group.TimeToIdle = TimeSpan.Zero), "TimeToIdle must be greater than zero, " },
         {
             Good.With(group => group.NotFoundTimeToLive = -TimeSpan.FromSeconds(1)),
-            "NotFoundTimeToLive must not be negative, "
+            "NotFoundTimeToLive must be zero or more, "
         },
         {
             Good.With(group => group.LoadTimeout = TimeSpan.Zero),
-            "LoadTimeout must be more than zero and at most a day, "
+            "LoadTimeout must be greater than zero and at most 24h, "
         },
         {
             Good.With(group => group.LoadTimeout = TimeSpan.MaxValue),
-            "LoadTimeout must be more than zero and at most a day, "
+            "LoadTimeout must be greater than zero and at most 24h, "
         },
-        { Good.With(group => group.MaxConcurrentLoads = 0), "MaxConcurrentLoads must be 1 to 10000, and is 0." },
+        { Good.With(group => group.MaxConcurrentLoads = 0), "MaxConcurrentLoads must be from 1 to 10000, not 0." },
         {
             Good.With(group => group.RefreshAfter = TimeSpan.Zero),
-            "RefreshAfter must be above zero and below TimeToLive, "
+            "RefreshAfter must be greater than zero and less than the time to live, "
         },
         {
             Good.With(group =>
@@ -48,19 +49,25 @@ public sealed class GroupOptionsTests
                 group.TimeToLive = TimeSpan.FromSeconds(5);
                 group.RefreshAfter = TimeSpan.FromSeconds(5);
             }),
-            "RefreshAfter must be above zero and below TimeToLive, "
+            "RefreshAfter must be greater than zero and less than the time to live, "
         },
         { Good.With(group =>
         {
             group.Loader = null;
             group.RefreshAfter = TimeSpan.FromSeconds(5);
         }), "RefreshAfter needs a loader." },
-        { Good.With(group => group.StaleIfError = -TimeSpan.FromSeconds(1)), "StaleIfError must not be negative, " },
-        { Good.With(group => group.ReplicaCount = 4), "ReplicaCount must be 0 to 3, and is 4." },
-        { Good.With(group => group.ReplicaCount = -1), "ReplicaCount must be 0 to 3, and is -1." },
-        { Good.With(group => group.CapacityShare = 0), "CapacityShare must be more than zero, and is 0." },
-        { Good.With(group => group.CapacityShare = double.PositiveInfinity), "CapacityShare must be more than zero, " },
-        { Good.With(group => group.Eviction = (EvictionPolicyKind)9), "Eviction is no policy: 9." },
+        { Good.With(group => group.StaleIfError = -TimeSpan.FromSeconds(1)), "StaleIfError must be zero or more, " },
+        { Good.With(group => group.ReplicaCount = 4), "ReplicaCount must be from 0 to 3, not 4." },
+        { Good.With(group => group.ReplicaCount = -1), "ReplicaCount must be from 0 to 3, not -1." },
+        { Good.With(group => group.CapacityShare = 0), "CapacityShare must be greater than zero, not 0." },
+        {
+            Good.With(group => group.CapacityShare = double.PositiveInfinity),
+            "CapacityShare must be greater than zero, "
+        },
+        {
+            Good.With(group => group.Eviction = (EvictionPolicyKind)9),
+            "Eviction must be a defined eviction policy, not 9."
+        },
     };
 
     [Theory]
@@ -84,9 +91,9 @@ public sealed class GroupOptionsTests
         options.Validate().ShouldBe(
         [
             "Groups names the group 'g' twice.",
-            $"Group 'g': StaleIfError must not be negative, and is {TimeSpan.MinValue}.",
+            $"Group 'g': StaleIfError must be zero or more, not {TimeSpan.MinValue}.",
         ]);
-        Options(16 << 20).Validate().ShouldBe(["Groups must have one at least."]);
+        Options(16 << 20).Validate().ShouldBe(["Groups must contain at least one group."]);
     }
 
     [Fact]
@@ -125,8 +132,9 @@ public sealed class GroupOptionsTests
     {
         foreach (TimeSpan time in (TimeSpan[])[TimeSpan.FromDays(60), TimeSpan.MaxValue])
         {
+            string text = Quantity.FormatDuration(time);
             Options(16 << 20, Good).With(node => node.RequestTimeout = time).Validate().ShouldBe(
-                [$"RequestTimeout must be at most 49 days, the longest that timers take, and is {time}."]);
+                [$"RequestTimeout must be greater than zero and at most 49 days, not {text}."]);
         }
     }
 
@@ -160,7 +168,7 @@ public sealed class GroupOptionsTests
 
         Options(1 << 20, small, large).Validate().ShouldBeEmpty();
         Options((1 << 20) - 1, small, large).Validate()
-            .ShouldBe(["MemoryBytes must be at least 1048576 for these groups, and is 1048575."]);
+            .ShouldBe(["MemoryBytes must be at least 1MB for these groups, not 1023.9KB."]);
     }
 
     [Fact]
@@ -205,8 +213,7 @@ public sealed class GroupOptionsTests
 
     private static void ShouldRefuse(string name) =>
         Options(16 << 20, Good).With(node => node.Name = name).Validate().ShouldBe([
-            "Name must have 1 to 255 characters, not only spaces, and no half of a surrogate pair or U+FFFD among "
-                + "them.",
+            "Name must have 1 to 255 characters, not only spaces, and no unpaired surrogate or U+FFFD.",
         ]);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -7,9 +7,9 @@ nodes: 3
 # A Secret that you make, with the cluster's secret under the key "secret".
 secretName: pinyon
 
-# Any setting of docs/operations/configuration.md, by its flag without the first dashes.
+# Any setting of docs/operations/configuration.md, by its key in kebab case.
 settings:
-  memory: 256MB
+  memory-bytes: 256MB
   # This replaces the groups of a config file: set it to "" to use those.
   groups: default;replicas=1
 
@@ -21,7 +21,7 @@ drainSeconds: 5
 # The pause between two pods of an upgrade, after the new one has its entries back: replicas catch up in it.
 minReadySeconds: 30
 
-# settings.memory, 128 MB for the process, and room for large requests and messages.
+# settings.memory-bytes, 128 MB for the process, and room for large requests and messages.
 resources:
   requests: {cpu: 250m, memory: 768Mi}
   limits: {memory: 768Mi}

@@ -1,77 +1,85 @@
 using System.Net;
+using System.Net.Sockets;
+using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Judges addresses of members by where they lead, not by how they are written.</summary>
+/// <summary>Compares and validates the addresses of members, regardless of how they are spelled.</summary>
 internal static class MemberAddresses
 {
-    /// <summary>Reads an address and passes it on.</summary>
-    /// <returns>Why the text is none; null: it is one.</returns>
-    public static string? Read(string? text, Action<HostPort> take)
+    private const string Wildcard = "an address that no other member can connect to";
+
+    /// <summary>Parses <c>HOST:PORT</c>, and passes the result to <paramref name="assign"/>.</summary>
+    /// <returns>An error message, or null if the text is valid.</returns>
+    public static string? Read(string? text, Action<HostPort> assign)
     {
         if (!HostPort.TryParse(text, out HostPort address)) return $"'{text}' is not an address of the form HOST:PORT";
-        take(address);
+        assign(address);
         return null;
     }
 
-    /// <summary>Whether two addresses are one: <c>[::1]:1</c> and <c>[0:0:0:0:0:0:0:1]:1</c>, or names in different
-    /// case.</summary>
-    /// <remarks>Names are not resolved: they may lead elsewhere on another machine.</remarks>
-    public static bool AreSame(HostPort one, HostPort other) =>
-        one.Port == other.Port
-        && (IPAddress.TryParse(one.Host, out IPAddress? first) && IPAddress.TryParse(other.Host, out IPAddress? second)
-            ? Plain(first).Equals(Plain(second))
-            : string.Equals(one.Host.TrimEnd('.'), other.Host.TrimEnd('.'), StringComparison.OrdinalIgnoreCase));
+    /// <summary>Parses an IPv4 address, a bracketed IPv6 address or <c>localhost</c>. Returns null otherwise.</summary>
+    public static IPAddress? ParseIPAddress(string host)
+    {
+        if (host.Equals("localhost", StringComparison.OrdinalIgnoreCase)) return IPAddress.Loopback;
+        bool isBracketed = host is ['[', .., ']'];
+        string text = isBracketed ? host[1..^1] : host;
+        if (text.Contains('[', StringComparison.Ordinal) || !IPAddress.TryParse(text, out IPAddress? ip)) return null;
 
-    /// <summary>Whether the host is a wildcard, which can be listened on but not connected to.</summary>
-    public static bool IsEveryAddress(HostPort address) =>
-        IPAddress.TryParse(address.Host, out IPAddress? ip) && IsEveryAddress(ip);
+        // IPAddress also reads "1" as 0.0.0.1 and "0x7f.1" as 127.0.0.1. Accept only the canonical form of IPv4.
+        bool isValid = ip.AddressFamily is AddressFamily.InterNetworkV6 ? isBracketed : $"{ip}" == host;
+        return isValid ? Unmap(ip) : null;
+    }
 
-    /// <inheritdoc cref="IsEveryAddress(HostPort)"/>
-    public static bool IsEveryAddress(IPAddress ip) => Plain(ip).Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any);
+    /// <summary>Returns true if two addresses are equal, such as <c>[::1]:1</c> and <c>[0::1]:1</c>.</summary>
+    /// <remarks>Host names are not resolved, because they may resolve differently on other machines.</remarks>
+    public static bool AreSame(HostPort left, HostPort right)
+    {
+        if (left.Port != right.Port) return false;
+        return IPAddress.TryParse(left.Host, out IPAddress? first) && IPAddress.TryParse(right.Host, out var second)
+            ? Unmap(first).Equals(Unmap(second))
+            : string.Equals(left.Host.TrimEnd('.'), right.Host.TrimEnd('.'), StringComparison.OrdinalIgnoreCase);
+    }
 
-    /// <summary>Whether only the machine itself can connect to it.</summary>
+    /// <summary>Returns true for 0.0.0.0 and [::], which a node can listen on but nobody can connect to.</summary>
+    public static bool IsWildcard(IPAddress ip) => Unmap(ip).Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any);
+
     public static bool IsLoopback(HostPort address) =>
         string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase)
-        || (IPAddress.TryParse(address.Host, out IPAddress? ip) && IPAddress.IsLoopback(Plain(ip)));
+        || (IPAddress.TryParse(address.Host, out IPAddress? ip) && IPAddress.IsLoopback(Unmap(ip)));
 
-    /// <summary>Why others could not reach a node at its address, as the end of a sentence; null = they can.</summary>
-    /// <param name="own">Where it says that it is.</param>
-    /// <param name="others">Where others are.</param>
-    public static string? FaultOf(HostPort own, IEnumerable<HostPort> others) =>
-        IsEveryAddress(own)
-            ? "an address that no other member can connect to; name the host at which they reach this node"
-        : IsLoopback(own) && others.Where(other => !IsLoopback(other)).Select(other => $"{other}").FirstOrDefault()
-            is { } far
-            ? $"which only this machine can connect to, but other members are at {far}; name the host at which they "
-                + "reach this node"
-        : null;
-
-    /// <summary>The IPv4 address that an IPv6 address stands for, if it does: <c>::ffff:127.0.0.1</c>.</summary>
-    public static IPAddress Plain(IPAddress ip) => ip.IsIPv4MappedToIPv6 ? ip.MapToIPv4() : ip;
-
-    /// <summary>What is wrong with a list, one sentence without its full stop for each.</summary>
-    public static IEnumerable<string> FaultsOf(IReadOnlyList<Member> members)
+    /// <summary>
+    /// Returns a clause for an error message that explains why members at the <paramref name="others"/> addresses
+    /// cannot connect to <paramref name="own"/>, or null if they can.
+    /// </summary>
+    public static string? ExplainUnreachable(HostPort own, IEnumerable<HostPort> others)
     {
-        for (int i = 0; i < members.Count; i++)
+        if (IsWildcard(own)) return Wildcard;
+        HostPort[] remote = [.. others.Where(other => !IsLoopback(other))];
+        return IsLoopback(own) && remote.Length > 0
+            ? $"which only this machine can connect to, but other members are at {remote[0]}"
+            : null;
+    }
+
+    /// <summary>Returns an error for each duplicate name, duplicate address or wildcard in a member list.</summary>
+    public static IEnumerable<string> FindConflicts(IReadOnlyList<Member> members)
+    {
+        foreach ((int index, Member member) in members.Index())
         {
-            Member member = members[i];
-            if (members.Take(i).Any(other => other.Name == member.Name))
-            {
-                yield return $"names two members '{member.Name}'";
-            }
+            IEnumerable<Member> earlier = members.Take(index);
+            if (earlier.Any(other => other.Name == member.Name)) yield return $"names two members '{member.Name}'";
+            if (IsWildcard(member.Address)) yield return $"puts '{member.Name}' at {member.Address}, {Wildcard}";
 
-            if (IsEveryAddress(member.Address))
+            Member? duplicate = earlier.FirstOrDefault(other => AreSame(other.Address, member.Address));
+            if (duplicate is not null && duplicate.Name != member.Name)
             {
-                yield return
-                    $"puts '{member.Name}' at {member.Address}, an address that no other member can connect to";
-            }
-
-            if (members.Take(i).FirstOrDefault(other => AreSame(other.Address, member.Address)) is { } neighbour
-                && neighbour.Name != member.Name)
-            {
-                yield return $"puts '{neighbour.Name}' and '{member.Name}' at one address, {member.Address}";
+                yield return $"puts '{duplicate.Name}' and '{member.Name}' at one address, {member.Address}";
             }
         }
     }
+
+    private static bool IsWildcard(HostPort address) => IPAddress.TryParse(address.Host, out var ip) && IsWildcard(ip);
+
+    /// <summary>Converts an IPv4-mapped IPv6 address such as <c>::ffff:127.0.0.1</c> to IPv4.</summary>
+    private static IPAddress Unmap(IPAddress ip) => ip.IsIPv4MappedToIPv6 ? ip.MapToIPv4() : ip;
 }

@@ -1,26 +1,30 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Finds the address at which others reach a node that no list describes.</summary>
+/// <summary>Determines the address that this node advertises to the other members.</summary>
 internal static class OwnAddress
 {
-    /// <summary>What the options say; else the machine's only address, if members may be on other machines.</summary>
-    /// <remarks>With none or several, the result is one that the validator refuses.</remarks>
-    public static HostPort Of(PinyonOptions options)
+    /// <summary>
+    /// Returns the configured address of this node. If there is none and members may be on other machines, returns the
+    /// machine's only IPv4 address. If the machine has several or none, the validator rejects the result.
+    /// </summary>
+    public static HostPort Resolve(PinyonOptions options)
     {
-        if (options.AdvertisedEndpoint is { } given) return given;
+        if ((options.OwnEntry?.Address ?? options.AdvertisedEndpoint) is { } configured) return configured;
         IPAddress? bound = options.PeerEndpoint?.Address;
-        bool isOpen = bound is null
-            ? !options.Contacts.All(MemberAddresses.IsLoopback)
-            : MemberAddresses.IsEveryAddress(bound);
-        IPAddress? only = isOpen ? OnlyOneOf(options.MachineAddresses()) : null;
+        bool listensEverywhere = bound is null
+            ? !options.DiscoveryAddresses.All(MemberAddresses.IsLoopback)
+            : MemberAddresses.IsWildcard(bound);
+        IPAddress? only = listensEverywhere ? FindSingle(options.MachineAddresses(), AddressFamily.InterNetwork) : null;
         return new HostPort($"{only ?? bound ?? IPAddress.Loopback}", options.OwnPort);
     }
 
-    public static IEnumerable<IPAddress> OfInterfaces()
+    /// <summary>Returns the addresses of all network interfaces, or none if a sandbox hides them.</summary>
+    public static IEnumerable<IPAddress> GetMachineAddresses()
     {
         try
         {
@@ -29,11 +33,12 @@ internal static class OwnAddress
         }
         catch (NetworkInformationException)
         {
-            return [];   // a sandbox may hide them: the node then asks for its address
+            return [];
         }
     }
 
-    private static IPAddress? OnlyOneOf(IEnumerable<IPAddress> addresses) => addresses
-        .Where(ip => ip.AddressFamily is AddressFamily.InterNetwork && !IPAddress.IsLoopback(ip))
+    /// <summary>Returns the only address of a family that other machines can use, or null if not unique.</summary>
+    public static IPAddress? FindSingle(IEnumerable<IPAddress> addresses, AddressFamily family) => addresses
+        .Where(ip => ip.AddressFamily == family && !IPAddress.IsLoopback(ip) && !ip.IsIPv6LinkLocal)
         .ToArray() is [var only] ? only : null;
 }

@@ -1,202 +1,232 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Pinyon.Membership;
 using Pinyon.Peering;
-using Pinyon.Text;
+using static Pinyon.Text.Quantity;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Judges the options of every node when the host starts: all faults in one exception.</summary>
-/// <remarks>The standalone server asks the same rules, with the names of its flags.</remarks>
+/// <summary>Validates <see cref="PinyonOptions"/>, for applications and for the standalone server.</summary>
 internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 {
-    private const string Open = "where non-members could read and write all entries";
+    private const string Name = nameof(PinyonOptions.Name);
+    private const string Members = nameof(PinyonOptions.Members);
+    private const string Seeds = nameof(PinyonOptions.Seeds);
+    private const string Etcd = nameof(PinyonOptions.Etcd);
+    private const string Peer = nameof(PinyonOptions.PeerEndpoint);
+    private const string Advertised = nameof(PinyonOptions.AdvertisedEndpoint);
+    private const string Secret = nameof(PinyonOptions.PeerSecretFile);
+    private const string Certificate = nameof(PinyonOptions.PeerCertificate);
+    private const string Insecure = nameof(PinyonOptions.InsecurePeers);
+    private const string Memory = nameof(PinyonOptions.MemoryBytes);
+    private const string InFlight = nameof(PinyonOptions.MaxInFlightBytes);
+
+    /// <summary>
+    /// The validation rules, each with the options that it depends on. A rule is skipped if one of those options could
+    /// not be parsed, because the rule would only report a consequence of that error.
+    /// </summary>
+    private static readonly (Func<PinyonOptions, IEnumerable<string>> Validate, string[] Inputs)[] Rules =
+    [
+        (ValidateNode, []),
+        (ValidateMemberList, [Members]),
+        (ValidateOwnEntry, [Members, Name]),
+        (ValidateMembershipProvider, []),
+        (ValidateEtcd, [Etcd]),
+        (ValidateOwnAddress, [Members, Peer, Advertised]),
+        (ValidateIdentity, [Name, Secret, Certificate]),
+        (ValidatePeerPortIsProtected, [Peer, Secret, Certificate, Insecure]),
+        (ValidateMemory, [Memory]),
+    ];
 
     public ValidateOptionsResult Validate(string? name, PinyonOptions options)
     {
         string prefix = string.IsNullOrEmpty(name) ? "" : $"Node '{name}': ";
-        string[] faults = [.. FaultsOf(options).Distinct().Select(fault => prefix + fault)];
-        return faults.Length > 0 ? ValidateOptionsResult.Fail(faults) : ValidateOptionsResult.Success;
+        string[] errors = [.. FindErrors(options).Select(error => prefix + error)];
+        return errors.Length > 0 ? ValidateOptionsResult.Fail(errors) : ValidateOptionsResult.Success;
     }
 
-    /// <summary>Says everything that is wrong, one sentence each, beginning with the option's name.</summary>
-    public static IReadOnlyList<string> FaultsOf(PinyonOptions options) =>
-    [
-        .. options.SectionFaults,
-        .. options.ToNodeOptions(membership: null!, transport: null!).Validate(options.Words),
-        .. OfMembers(options),
-        .. OfSources(options),
-        .. options.Etcd?.Validate(options.ClusterName) ?? [],
-        .. OfAddress(options),
-        .. OfIdentity(options),
-        .. OfPort(options),
-        .. OfMemory(options),
-        .. OfHandoff(options),
-        .. options.HybridCaches.SelectMany(each => each.Value.Validate().Select(why => $"Group '{each.Key}': {why}")),
-    ];
-
-    private static IEnumerable<string> OfMembers(PinyonOptions options)
+    /// <summary>Returns all binding and validation errors, one sentence each.</summary>
+    public static IReadOnlyList<string> FindErrors(PinyonOptions options)
     {
-        string list = options.Words.FormatNodeOption(nameof(options.Members));
-        Member[] members = [.. options.Members.Where(member => member is not null)];
-        if (members.Length < options.Members.Count) yield return $"{list} has a null in it.";
+        IEnumerable<string> errors = Rules
+            .Where(rule => !rule.Inputs.Any(options.HasConfigurationError))
+            .SelectMany(rule => rule.Validate(options));
+        return [.. options.ConfigurationErrors.Union(errors)];
+    }
 
-        if (members.Length > 0 && options.Membership is null && IsNamed(options) && OwnOf(options) is null)
+    private static IEnumerable<string> ValidateNode(PinyonOptions options)
+    {
+        List<OptionError> errors = options.ToNodeOptions(membership: null!, transport: null!).FindErrors();
+        if (options.MigrationTimeout < TimeSpan.Zero || options.MigrationTimeout > TimeSpan.FromDays(1))
         {
-            yield return $"{list} has no entry for this node: {options.Words.FormatNodeOption(nameof(options.Name))} is "
-                + $"'{options.Name}', and the list names "
-                + $"{string.Join(", ", members.Select(member => $"'{member.Name}'"))}.";
+            string actual = FormatDuration(options.MigrationTimeout);
+            errors.Add(new(nameof(options.MigrationTimeout), $"must be from 0s to 24h, not {actual}"));
         }
 
-        foreach (string fault in MemberAddresses.FaultsOf(members)) yield return $"{list} {fault}.";
+        return
+        [
+            .. errors.Select(error => $"{options.Describe(error.Option, error.Group)} {error.Message}."),
+            .. options.HybridCaches.SelectMany(
+                cache => cache.Value.Validate().Select(error => $"Group '{cache.Key}': {error}")),
+        ];
+    }
 
+    private static IEnumerable<string> ValidateMemberList(PinyonOptions options)
+    {
+        Member[] members = [.. options.Members.OfType<Member>()];
+        if (members.Length < options.Members.Count) yield return $"{options.Describe(Members)} must not contain null.";
+        foreach (string conflict in MemberAddresses.FindConflicts(members))
+        {
+            yield return $"{options.Describe(Members)} {conflict}.";
+        }
+    }
+
+    private static IEnumerable<string> ValidateOwnEntry(PinyonOptions options)
+    {
+        string[] names = [.. options.Members.OfType<Member>().Select(member => $"'{member.Name}'")];
+        if (names.Length == 0 || options.Membership is not null || !HasValidName(options)) yield break;
+
+        if (options.OwnEntry is not { } own)
+        {
+            yield return $"{options.Describe(Members)} has no entry for this node: {options.Describe(Name)} is "
+                + $"'{options.Name}', and the list names {string.Join(", ", names)}.";
+        }
+        else if (options.AdvertisedEndpoint is { } advertised && !MemberAddresses.AreSame(advertised, own.Address))
+        {
+            yield return $"{options.Describe(Advertised)} is {advertised}, but {options.Describe(Members)} puts this "
+                + $"node, '{options.Name}', at {own.Address}; the two must agree.";
+        }
+    }
+
+    private static IEnumerable<string> ValidateMembershipProvider(PinyonOptions options)
+    {
+        string weight = options.Describe(nameof(options.Weight));
         if (options.Weight is < 0 or > Member.MaxWeight)
         {
-            yield return $"{nameof(options.Weight)} must be 0 to {Member.MaxWeight}, and is {options.Weight}.";
+            yield return $"{weight} must be from 0 to {Member.MaxWeight}, not {options.Weight}.";
         }
-        else if (options.Weight != 1 && options is not ({ FindsMembers: true, Dns: null } or { JoinLocal: true }))
+        else if (options.Weight != 1 && options is not ({ UsesDiscovery: true, Dns: null } or { JoinLocal: true }))
         {
-            yield return $"{nameof(options.Weight)} must be 1 unless members find each other by gossip or etcd: the "
-                + "others would not learn it.";
+            yield return $"{weight} must be 1 unless members use gossip or etcd; no other provider publishes weights.";
         }
-    }
 
-    private static IEnumerable<string> OfSources(PinyonOptions options)
-    {
-        (string Name, bool IsGiven)[] sources =
+        (string Option, bool IsSet)[] providers =
         [
-            (nameof(options.Members), options.Members.Count > 0),
-            (nameof(options.Membership), options.Membership is not null),
-            (nameof(options.Seeds), options.Seeds.Count > 0),
+            (Seeds, options.Seeds.Count > 0),
             (nameof(options.Dns), options.Dns is not null),
-            (nameof(options.Etcd), options.UsesEtcd),
+            (Etcd, options.UsesEtcd),
+            (Members, options.Members.Count > 0),
+            (nameof(options.Membership), options.Membership is not null),
             (nameof(options.JoinLocal), options.JoinLocal is true),
         ];
-        string[] given = [.. sources.Where(source => source.IsGiven).Select(source => options.Words.FormatNodeOption(source.Name))];
-        if (given.Length > 1) yield return $"{string.Join(" and ", given)} each say who the members are; give one.";
-        if (options.JoinLocal is true && (options.PeerEndpoint is not null || options.AdvertisedEndpoint is not null))
+        string[] used = [.. providers.Where(each => each.IsSet).Select(each => options.Describe(each.Option))];
+        if (used.Length > 1) yield return $"{string.Join(" and ", used)} each select a membership provider; use one.";
+
+        if (options.JoinLocal is true && options is not { PeerEndpoint: null, AdvertisedEndpoint: null })
         {
-            yield return $"{nameof(options.JoinLocal)} takes a free port of loopback; leave out "
-                + $"{nameof(options.PeerEndpoint)} and {nameof(options.AdvertisedEndpoint)}.";
+            yield return $"{nameof(options.JoinLocal)} picks a free loopback port; remove {Peer} and {Advertised}.";
         }
     }
 
-    private static IEnumerable<string> OfAddress(PinyonOptions options)
+    private static IEnumerable<string> ValidateEtcd(PinyonOptions options) =>
+        (options.Etcd?.Validate(options.ClusterName) ?? [])
+            .Select(error => $"{options.Describe(Etcd)} cannot be used: {error.TrimEnd('.')}.");
+
+    private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {
-        if (!options.FindsMembers) yield break;
-        HostPort own = OwnAddress.Of(options);
-        if (MemberAddresses.FaultOf(own, options.Contacts) is not { } fault) yield break;
-        string advertise = options.Words.FormatNodeOption(nameof(options.AdvertisedEndpoint));
-        yield return options.AdvertisedEndpoint is not null ? $"{advertise} is {own}, {fault}."
-            : options.PeerEndpoint is not null
-                ? $"{options.Words.FormatNodeOption(nameof(options.PeerEndpoint))} is {own}, {fault} with {advertise}."
-            : $"{advertise} must say at which HOST:PORT the members reach this node: the machine has several IPv4 "
-                + "addresses, or none.";
+        if (!options.UsesDiscovery) yield break;
+
+        // Members that explicitly listen on loopback may still use an etcd or a DNS name outside their machine.
+        HostPort own = OwnAddress.Resolve(options);
+        IEnumerable<HostPort> others = options.PeerEndpoint is null ? options.DiscoveryAddresses : options.Seeds;
+        if (MemberAddresses.ExplainUnreachable(own, others) is not { } reason) yield break;
+
+        string advertised = options.Describe(Advertised);
+        string fix = $"set {advertised} to the address at which other members reach this node";
+        yield return options switch
+        {
+            { AdvertisedEndpoint: not null } => $"{advertised} is {own}, {reason}; use an address that they can reach.",
+            { PeerEndpoint: not null } => $"{options.Describe(Peer)} is {own}, {reason}; {fix}.",
+            _ => $"The machine has several IPv4 addresses, or none; {fix}.",
+        };
     }
 
-    private static IEnumerable<string> OfIdentity(PinyonOptions options)
+    private static IEnumerable<string> ValidateIdentity(PinyonOptions options)
     {
-        OptionFormatter words = options.Words;
-        string secret = words.FormatNodeOption(nameof(options.PeerSecretFile));
-        string certificate = words.FormatNodeOption(nameof(options.PeerCertificate));
-        PeerCertificateFiles files = options.PeerCertificate ?? new("-", "-", "-");
-        (string Name, string Path)[] parts =
-        [
-            (nameof(files.Certificate), files.Certificate),
-            (nameof(files.Key), files.Key),
-            (nameof(files.CaCertificate), files.CaCertificate),
-        ];
-        ILookup<bool, string> given = parts.ToLookup(
-            part => !string.IsNullOrEmpty(part.Path),
-            part => words.FormatNodeOption($"{nameof(options.PeerCertificate)}.{part.Name}"));
+        string secret = options.Describe(Secret);
+        string certificate = options.Describe(Certificate);
+        bool hasSecret = options.PeerSecretFile is not null;
+        if (options.PeerCertificate is { } files)
+        {
+            (string Key, string Path)[] parts =
+            [
+                (nameof(files.Certificate), files.Certificate), (nameof(files.Key), files.Key),
+                (nameof(files.CaCertificate), files.CaCertificate),
+            ];
+            ILookup<bool, string> byIsMissing = parts.ToLookup(
+                part => string.IsNullOrEmpty(part.Path), part => options.Describe($"{Certificate}:{part.Key}"));
+            string missing = string.Join(" and ", byIsMissing[true]);
+            if (missing.Length > 0) return [$"{byIsMissing[false].FirstOrDefault(certificate)} needs {missing} too."];
+            if (hasSecret) return [$"{secret} and {certificate} both authenticate members; use one."];
+        }
 
-        if (given[false].Any())
-        {
-            yield return $"{given[true].FirstOrDefault(certificate)} needs {string.Join(" and ", given[false])} too.";
-        }
-        else if (options.PeerSecretFile is not null && options.PeerCertificate is not null)
-        {
-            yield return $"{secret} and {certificate} both say how members know each other; give one.";
-        }
-        else if (IsNamed(options) && FaultOfFiles(options) is { } fault)
-        {
-            yield return $"{(options.PeerSecretFile is null ? certificate : secret)} cannot be used: {fault}.";
-        }
-    }
-
-    private static string? FaultOfFiles(PinyonOptions options)
-    {
+        if (!HasValidName(options)) return [];
         try
         {
             options.CreateIdentity(NullLoggerFactory.Instance, TimeProvider.System)?.Dispose();
-            return null;
+            return [];
         }
-        catch (Exception fault) when (fault is InvalidDataException or ArgumentException)
+        catch (Exception exception) when (exception is InvalidDataException or ArgumentException)
         {
-            return fault.Message.TrimEnd('.');
+            return [$"{(hasSecret ? secret : certificate)} cannot be used: {exception.Message.TrimEnd('.')}."];
         }
     }
 
-    private static IEnumerable<string> OfPort(PinyonOptions options)
+    private static IEnumerable<string> ValidatePeerPortIsProtected(PinyonOptions options)
     {
-        if (options.PeerSecretFile is not null || options.PeerCertificate is not null || options.InsecurePeers)
-        {
-            yield break;
-        }
+        if (options is not { PeerSecretFile: null, PeerCertificate: null, InsecurePeers: false }) yield break;
 
-        OptionFormatter words = options.Words;
-        string way = $"give all members {words.FormatNodeOption(nameof(options.PeerSecretFile))}, or allow it with "
-            + $"{words.FormatNodeOption(nameof(options.InsecurePeers))}";
+        string risk = "where non-members could read and write all entries; "
+            + $"give all members {options.Describe(Secret)}, or allow it with {options.Describe(Insecure)}.";
         if (options.PeerEndpoint is { } endpoint)
         {
-            if (IPAddress.IsLoopback(endpoint.Address)) yield break;
-            yield return $"{words.FormatNodeOption(nameof(options.PeerEndpoint))} is {endpoint}, {Open}; {way}.";
+            if (!IPAddress.IsLoopback(endpoint.Address)) yield return $"{options.Describe(Peer)} is {endpoint}, {risk}";
         }
-        else if (options.HasPeers && OwnOf(options) is { } own && !MemberAddresses.IsLoopback(own.Address))
+        else if (options is { HasPeers: true, OwnEntry: { } own } && !MemberAddresses.IsLoopback(own.Address))
         {
-            yield return $"{words.FormatNodeOption(nameof(options.Members))} puts this node at {own.Address}, {Open}; {way}.";
+            yield return $"{options.Describe(Members)} puts this node at {own.Address}, {risk}";
         }
-        else if (options.FindsMembers
-            && !options.Contacts.Append(OwnAddress.Of(options)).All(MemberAddresses.IsLoopback))
+        else if (options.UsesDiscovery
+            && !options.DiscoveryAddresses.Append(OwnAddress.Resolve(options)).All(MemberAddresses.IsLoopback))
         {
-            yield return $"Members on other machines need a port of this node, {Open}; {way}.";
+            yield return $"Members on other machines need an open peer port on this node, {risk}";
         }
     }
 
-    private static IEnumerable<string> OfMemory(PinyonOptions options)
+    private static IEnumerable<string> ValidateMemory(PinyonOptions options)
     {
-        OptionFormatter words = options.Words;
-        (string memory, string inFlight) =
-            (words.FormatNodeOption(nameof(options.MemoryBytes)), words.FormatNodeOption(nameof(options.MaxInFlightBytes)));
-        long longest = new PeeringOptions().MaxMessageBytes;
-        if (options.MaxInFlightBytes < longest)
+        string memory = options.Describe(Memory);
+        string inFlight = options.Describe(InFlight);
+        long largestMessage = new PeeringOptions().MaxMessageBytes;
+        if (options.MaxInFlightBytes < largestMessage)
         {
-            yield return $"{inFlight} must be at least {words.FormatMinSize(longest)}, the longest message, and is "
-                + $"{words.FormatSize(options.MaxInFlightBytes)}.";
+            yield return $"{inFlight} must be at least {FormatSizeRoundedUp(largestMessage)}, the size of the largest "
+                + $"message, not {FormatSize(options.MaxInFlightBytes)}.";
         }
 
-        long available = options.AvailableMemory ?? MemoryFit.Available;
-        string left = $"the {words.FormatSize(available)} that this machine or container has left";
+        long available = options.AvailableMemory ?? MemoryLimit.AvailableBytes;
+        string limit = $"more than the {FormatSize(available)} available on this machine or container.";
         if (options.MemoryBytes > available)
         {
-            yield return $"{memory} is {words.FormatSize(options.MemoryBytes)}, more than {left}.";
+            yield return $"{memory} is {FormatSize(options.MemoryBytes)}, {limit}";
         }
-        else if (!MemoryFit.Takes(options.MemoryBytes, options.MaxInFlightBytes, available))
+        else if (!MemoryLimit.Fits(options.MemoryBytes, options.MaxInFlightBytes, available))
         {
-            yield return $"{inFlight} is {words.FormatSize(options.MaxInFlightBytes)}, which with {memory} of "
-                + $"{words.FormatSize(options.MemoryBytes)} is more than {left}.";
+            yield return $"{inFlight} is {FormatSize(options.MaxInFlightBytes)}, which with {memory} of "
+                + $"{FormatSize(options.MemoryBytes)} is {limit}";
         }
     }
 
-    private static IEnumerable<string> OfHandoff(PinyonOptions options)
-    {
-        if (options.MigrationTimeout >= TimeSpan.Zero && options.MigrationTimeout <= TimeSpan.FromDays(1)) yield break;
-        yield return $"{nameof(options.MigrationTimeout)} must be zero to a day, and is "
-            + $"{options.Words.FormatDuration(options.MigrationTimeout)}.";
-    }
-
-    private static bool IsNamed(PinyonOptions options) => Member.IsValidName(options.Name ?? "");
-
-    private static Member? OwnOf(PinyonOptions options) =>
-        options.Members.FirstOrDefault(member => member?.Name == options.Name);
+    private static bool HasValidName(PinyonOptions options) => Member.IsValidName(options.Name ?? "");
 }

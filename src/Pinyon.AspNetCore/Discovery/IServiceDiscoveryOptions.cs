@@ -1,5 +1,5 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Discovery;
@@ -16,7 +16,7 @@ internal interface IServiceDiscoveryOptions
     IReadOnlyList<HostPort> Addresses { get; }
 
     /// <summary>Reads these options from a configuration section.</summary>
-    void Read(IConfiguration section);
+    void Read(SettingReader reader);
 
     /// <summary>
     /// Validates these options for the given cluster name, and returns one message per validation error.

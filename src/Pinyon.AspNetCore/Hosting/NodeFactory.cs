@@ -32,7 +32,7 @@ internal static class NodeFactory
             MaxInFlightBytes = options.MaxInFlightBytes,
             Identity = options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
             InsecurePeers = options.InsecurePeers,
-            MaxConnections = DescriptorFit.PeerConnections(DescriptorFit.Limit),
+            MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
             TimeProvider = services.GetTimeProvider(),
         };
     }
@@ -44,7 +44,7 @@ internal static class NodeFactory
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
         PinyonNodeOptions node = options.ToNodeOptions(GetMembership(services, options, key), transport);
-        node.WaitForJoin = options.HandsOver && NeedsPeerPort(services, options, key);
+        node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(services, options, key);
         node.TimeProvider = services.GetTimeProvider();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
         node.MeterFactory = services.GetService<IMeterFactory>();
@@ -91,19 +91,19 @@ internal static class NodeFactory
         {
             Membership = GetMembership(services, options, key) as IJoinableMembershipProvider,
             Lifetime = services.GetService<IHostApplicationLifetime>(),
-            Node = options.HandsOver && server is not null ? node : null,
+            Node = options.MigratesSlots && server is not null ? node : null,
         };
     }
 
     private static IMembershipProvider GetMembership(IServiceProvider services, PinyonOptions options, string? key) =>
         options.Membership
         ?? FindRegisteredMembership(services, options, key)
-        ?? (!options.FindsMembers ? options.ListedMembers()
+        ?? (!options.UsesDiscovery ? options.CreateStaticMembership()
             : options.Dns is not null || options.UsesEtcd ? services.GetRequiredKeyedService<IJoinableMembershipProvider>(key)
             : services.GetRequiredKeyedService<GossipMembership>(key));
 
     private static Member CreateLocalMember(PinyonOptions options) =>
-        new(options.Name, $"{OwnAddress.Of(options)}", options.Weight);
+        new(options.Name, $"{OwnAddress.Resolve(options)}", options.Weight);
 
     private static IMembershipProvider? FindRegisteredMembership(IServiceProvider services, PinyonOptions options, string? key) =>
         options.Members.Count > 0 ? null : services.GetKeyedService<IMembershipProvider>(key);

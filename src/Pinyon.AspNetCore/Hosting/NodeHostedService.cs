@@ -65,7 +65,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
             throw;
         }
 
-        if (Node is { Self.Weight: 0 } && setup.Options.ChecksGroups)
+        if (Node is { Self.Weight: 0 } && setup.Options.VerifiesClusterGroups)
         {
             await ClusterGroupValidator.ValidateAsync(Node, setup.Options.Groups, setup.Logger, cancellationToken);
         }

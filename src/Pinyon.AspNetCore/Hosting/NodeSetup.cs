@@ -56,7 +56,7 @@ internal sealed class NodeSetup : IDisposable
     /// node needs its own port and name, because another member may already use the default port and the machine name.
     /// </summary>
     private bool IsLiteMemberOfLocalCluster => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
-        && Options.Contacts.All(MemberAddresses.IsLoopback);
+        && Options.DiscoveryAddresses.All(MemberAddresses.IsLoopback);
 
     public void Dispose()
     {

@@ -1,3 +1,4 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;
@@ -20,9 +21,9 @@ internal sealed record GeneratedToken(string Line, string Note)
     {
         string[] parts = argument.Split(':');
         if (parts is not [{ } name, { } permissions]
-            || !StaticList.TryParseName(name, out _) || TokenList.ParsePermissions(permissions) is null)
+            || !StaticList.IsName(name) || TokenList.ParsePermissions(permissions) is null)
         {
-            return Parsed<GeneratedToken>.Bad($"takes {ExpectedFormat}, not '{argument}'");
+            return Parsed<GeneratedToken>.Invalid($"takes {ExpectedFormat}, not '{argument}'");
         }
 
         (string token, string line) = TokenList.Generate(name, permissions);
@@ -36,6 +37,6 @@ internal sealed record GeneratedToken(string Line, string Note)
 
 
             """;
-        return Parsed<GeneratedToken>.Good(new GeneratedToken($"{line}\n", note));
+        return Parsed<GeneratedToken>.Valid(new GeneratedToken($"{line}\n", note));
     }
 }

@@ -5,31 +5,31 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>Everything outside the program that the configuration depends on.</summary>
+/// <summary>The arguments, environment and machine properties from which the configuration is read.</summary>
 internal sealed record ConfigurationInput
 {
     public required IReadOnlyList<string> Arguments { get; init; }
 
     public required IReadOnlyDictionary<string, string> Environment { get; init; }
 
-    /// <summary>The directory of appsettings.json, and of relative file names.</summary>
+    /// <summary>The working directory: the location of appsettings.json, and the base of relative paths.</summary>
     public required string Directory { get; init; }
 
     public required string HostName { get; init; }
 
-    /// <summary>The most bytes that entries and large messages may have together.</summary>
+    /// <summary>The bytes of memory available for entries and large messages together.</summary>
     public required long AvailableMemory { get; init; }
 
-    /// <summary>The same if no other process took any: <c>--check</c> may run beside a node.</summary>
-    public required long WholeMemory { get; init; }
+    /// <summary>The bytes that would be available without other processes. Used by <c>--check</c>.</summary>
+    public required long TotalMemory { get; init; }
 
-    /// <summary>The most files and sockets that the process may have open.</summary>
+    /// <summary>The limit of open files and sockets for the process (<c>ulimit -n</c>).</summary>
     public required int MaxDescriptors { get; init; }
 
-    /// <summary>Returns what keeps this process from listening at an address, or null.</summary>
+    /// <summary>Returns an error if this process cannot bind an endpoint, or null if it can.</summary>
     public required Func<BindAddress, string?> Probe { get; init; }
 
-    /// <summary>Lists the addresses of this machine or container.</summary>
+    /// <summary>Returns the IP addresses of this machine or container.</summary>
     public Func<IEnumerable<IPAddress>> OwnAddresses { get; init; } = () => [];
 
     public static ConfigurationInput FromProcess(IReadOnlyList<string> arguments) => new()
@@ -40,10 +40,10 @@ internal sealed record ConfigurationInput
             .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "", StringComparer.Ordinal),
         Directory = System.Environment.CurrentDirectory,
         HostName = System.Environment.MachineName,
-        AvailableMemory = MemoryFit.Available,
-        WholeMemory = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes,
-        MaxDescriptors = DescriptorFit.Limit,
-        Probe = address => address.FindProblem(),
-        OwnAddresses = OwnAddress.OfInterfaces,
+        AvailableMemory = MemoryLimit.AvailableBytes,
+        TotalMemory = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes,
+        MaxDescriptors = FileDescriptorBudget.Limit,
+        Probe = address => address.FindBindError(),
+        OwnAddresses = OwnAddress.GetMachineAddresses,
     };
 }

@@ -2,23 +2,21 @@ using System.Collections.Immutable;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>The result of reading the configuration: a text to print, options to run with, or faults.</summary>
-/// <param name="Text">The answer to <c>--help</c> and the like: print it and exit with 0.</param>
-/// <param name="Options">What to run with.</param>
-/// <param name="Faults">Whole sentences that name the flag. If there are any: print them all and exit with 2.</param>
-internal sealed record ConfigurationResult(string? Text, ServerOptions? Options, ImmutableArray<string> Faults)
+/// <summary>The outcome of reading the configuration: text to print, a health URL, options, or errors.</summary>
+internal sealed class ConfigurationResult
 {
-    /// <summary>What belongs to the text, but not into a file with it: print it on the error output.</summary>
+    /// <summary>The output of <c>--help</c> or a similar flag. The process prints it and exits with code 0.</summary>
+    public string? Text { get; init; }
+
+    /// <summary>An addition to <see cref="Text"/> for standard error, so that redirected output omits it.</summary>
     public string? Note { get; init; }
 
-    /// <summary>Where <c>--health</c> asks; null: that flag is not there.</summary>
+    /// <summary>The URL that <c>--health</c> requests, or null without that flag.</summary>
     public Uri? Health { get; init; }
 
-    public static ConfigurationResult Answer(string text) => new(text, null, []);
+    /// <summary>The options with which to start the node.</summary>
+    public ServerOptions? Options { get; init; }
 
-    public static ConfigurationResult Ready(ServerOptions options) => new(null, options, []);
-
-    /// <param name="faults">Sentences without a full stop; a question mark is already there.</param>
-    public static ConfigurationResult Refused(IEnumerable<string> faults) =>
-        new(null, null, [.. faults.Distinct().Select(fault => fault.EndsWith('?') ? fault : fault + ".")]);
+    /// <summary>One sentence per configuration error. The process prints them and exits with code 2.</summary>
+    public ImmutableArray<string> Errors { get; init; } = [];
 }

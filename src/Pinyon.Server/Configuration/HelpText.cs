@@ -1,108 +1,122 @@
 using System.Text;
-using Pinyon.Server.Configuration.Groups;
-using Pinyon.Server.Configuration.Table;
+using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>The output of <c>--help</c> and <c>--version</c>.</summary>
+/// <summary>Generates the output of <c>--help</c>, <c>--help-all</c> and <c>--version</c>.</summary>
 internal static class HelpText
 {
-    private const string Head = """
-        pinyon-server: one node of a distributed cache.
+    /// <summary>The hint for an unknown flag or key that resembles no known one.</summary>
+    public const string Hint = "--help-all lists them.";
 
+    private const int TerminalWidth = 80;
+
+    private const string Header = """
+        pinyon-server: one node of a distributed cache.
         Usage: pinyon-server [FLAG VALUE]...
 
+
         """;
 
-    private const string Tail = """
+    private const string Examples = """
 
-        Information
-          --help, -h, -?   Prints this text.
+        One node with 1 GB of memory; then a cluster of two, in separate terminals:
+          pinyon-server --memory 1GB
+          pinyon-server --name n1 --http 9527 --peer-listen 7946
+          pinyon-server --name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946
+
+        """;
+
+    private const string Reference = """
+
+        Commands
+          --help, -h, -?   Lists the common flags.
+          --help-all       Prints this text.
           --version        Prints the version.
-          --health         Asks the node that runs with the same settings whether it
-                           is ready; exit code 1 if it is not.
-          --new-token NAME:RIGHTS
-                           Makes a token for a client, and prints its line for the
-                           file of --tokens. RIGHTS are read, write, admin, with
-                           commas between them: shop:read,write
+          --health         Exits with code 0 if the node that runs with the same
+                           settings is ready, and with 1 otherwise.
+          --new-token NAME:PERMISSIONS
+                           Creates a client token, and prints its line for the
+                           --tokens file. The permissions are read, write and admin,
+                           for example shop:read,write
 
-        Sources of a setting, the strongest first
-          1. the command line:  --max-body 8MB  or  --max-body=8MB
-          2. the environment:   PINYON__ and the flag's name, as shown above; empty
-                                counts as not set
-          3. the --config file: {"MaxBody": "8MB"}
-          4. appsettings.json in the working directory: {"Pinyon": {"MaxBody": "8MB"}}
-          In files and in the environment, case, - and _ in a name do not matter.
-          In a file, an empty list counts as not set, and so does an empty text.
+        Sources of a setting, highest priority first
+          1. the command line:  --memory 1GB  or  --memory=1GB
+          2. the environment:   PINYON__MEMORY_BYTES=1GB
+          3. the --config file: {"MemoryBytes": "1GB"}
+          4. appsettings.json in the working directory: {"Pinyon": {"MemoryBytes": ...}}
+          Case, - and _ in a key are ignored. An empty variable, string or array counts
+          as not set.
 
         Values
-          SIZE is a number with B, KB, MB, GB or TB: powers of 1024, as for Redis.
-          TIME is a number with ms, s, m or h.
+          SIZE is a whole number with B, KB, MB, GB or TB (powers of 1024).
+          TIME is a whole number with ms, s, m or h, or has the form 00:01:30.
+          An on|off flag without a value means on.
 
         Exit codes
-          0  stopped on request, or printed this text or the version
-          1  --check: the configuration is good, but a loader failed
-          2  the configuration is wrong: every fault is printed, nothing is started
-
-        Examples
-          A single node with 1 GB, for the programs of this machine:
-            pinyon-server --memory 1GB
-
-          Two members on one machine, each in a terminal of its own:
-            pinyon-server --name n1 --http 9527 --peer-listen 7946
-            pinyon-server --name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946
+          0  normal shutdown
+          1  --check: the configuration is valid, but a loader failed
+          2  the configuration is invalid; all errors are printed
 
         """;
 
-    /// <summary>The usual width of a terminal.</summary>
-    private const int Columns = 80;
-
-    public static string Version() =>
+    public static string GetVersion() =>
         $"pinyon-server {typeof(HelpText).Assembly.GetName().Version?.ToString(fieldCount: 3)}\n";
 
-    public static string Help()
+    /// <summary>Returns the common flags and some examples, which fit on one screen.</summary>
+    public static string GetShortHelp()
     {
-        var text = new StringBuilder(Head);
-        int column = Settings.All.Max(setting => Usage(setting).Length) + 3;
-        foreach (IGrouping<string, Setting> section in Settings.All.GroupBy(setting => setting.Section))
+        var text = new StringBuilder(Header);
+        foreach (Setting setting in Settings.All.Where(setting => setting.Summary is not null))
         {
-            text.Append('\n').Append(section.Key).Append('\n');
-            foreach (Setting setting in section)
+            text.Append($"  {setting.Usage,-28}{setting.Summary}\n");
+        }
+
+        return text.Append($"  {CommandLine.HelpAll,-28}Lists all flags and group options\n{Examples}").ToString();
+    }
+
+    public static string GetFullHelp()
+    {
+        var text = new StringBuilder(Header.TrimEnd()).Append('\n');
+        foreach ((string title, Setting[] rows) in Settings.Sections)
+        {
+            text.Append($"\n{title}\n");
+            foreach (Setting row in rows)
             {
-                Append(text, Usage(setting), column, setting.Meaning);
-                Append(text, "", column, $"{setting.EnvironmentName}; default: {setting.DefaultInWords}");
+                AppendEntry(text, row.Usage, row.Description, $"{row.Variable}; default: {row.DefaultText}");
             }
         }
 
-        text.Append("\nWords of a group, as in --groups 'users;ttl=60s;share=2'\n");
-        foreach (GroupWord word in GroupWords.All)
+        text.Append("\nGroup options, as in --groups 'users;ttl=60s;share=2'\n");
+        foreach ((string key, string? value, string description) in GroupOptionTable.All)
         {
-            string meaning = word.Meaning.Replace("`", "", StringComparison.Ordinal);
-            Append(text, $";{word.Name}=", column, meaning);
-            if (word.Default is not null) Append(text, "", column, $"default: {word.Default}");
+            string plain = description.Replace("`", "", StringComparison.Ordinal);
+            AppendEntry(text, $";{GroupList.GetOptionName(key)}=", plain, $"key: {key}; default: {value ?? "none"}");
         }
 
-        return text.Append(Tail).ToString();
+        return text.Append(Reference).Append(Examples).ToString();
     }
 
-    /// <summary>Appends a sentence in a column of its own, in as many lines as it needs.</summary>
-    private static void Append(StringBuilder text, string before, int column, string sentence)
+    /// <summary>Appends a heading, followed by indented paragraphs that are wrapped to the terminal's width.</summary>
+    private static void AppendEntry(StringBuilder text, string heading, params string[] paragraphs)
     {
-        string line = "  " + before.PadRight(column);
-        int start = line.Length;
-        foreach (string word in sentence.Split(' '))
+        const string Indent = "     ";
+        text.Append($"  {heading}\n");
+        foreach (string paragraph in paragraphs)
         {
-            if (line.Length > start && line.Length + 1 + word.Length > Columns)
+            string line = Indent;
+            foreach (string word in paragraph.Split(' '))
             {
-                text.Append(line).Append('\n');
-                line = new string(' ', start);
+                if (line.Length + 1 + word.Length > TerminalWidth)
+                {
+                    text.Append(line).Append('\n');
+                    line = Indent;
+                }
+
+                line += $" {word}";
             }
 
-            line += line.Length > start ? $" {word}" : word;
+            text.Append(line).Append('\n');
         }
-
-        text.Append(line).Append('\n');
     }
-
-    private static string Usage(Setting setting) => $"{setting.Flag} {setting.Shape}";
 }

@@ -1,26 +1,31 @@
-using Pinyon.Server.Configuration.Sources;
-using Pinyon.Server.Configuration.Table;
-using static Pinyon.Server.Configuration.Sources.SettingReader;
+using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>The OpenTelemetry collector of a node.</summary>
-/// <param name="Collector">Its address, which ends with a slash.</param>
-/// <param name="IsGrpc">Whether it speaks gRPC, not HTTP.</param>
-/// <param name="TraceShare">The share of requests that begin a trace, 0 to 1.</param>
-internal sealed record OtlpOptions(Uri Collector, bool IsGrpc, double TraceShare)
+/// <summary>The settings for exporting telemetry to an OpenTelemetry collector.</summary>
+/// <param name="Collector">The collector's URL, with a trailing slash.</param>
+/// <param name="IsGrpc">True for the gRPC protocol, false for HTTP.</param>
+/// <param name="TraceSampleRatio">The fraction of requests that start a trace, from 0 to 1.</param>
+internal sealed record OtlpOptions(Uri Collector, bool IsGrpc, double TraceSampleRatio)
 {
-    /// <returns>Null if there is no collector.</returns>
-    public static OtlpOptions? Read(SettingReader settings, IReadOnlyDictionary<string, string> environment)
+    /// <summary>Reads the flags, which default to OpenTelemetry's variables. Null means no collector.</summary>
+    public static OtlpOptions? Read(SettingSources settings, IReadOnlyDictionary<string, string> environment)
     {
-        Reading<Uri> collector = ReadOr(Settings.Otlp, "OTEL_EXPORTER_OTLP_ENDPOINT");
-        Reading<bool> isGrpc = collector.IsGood
-            ? ReadOr(Settings.OtlpProtocol, "OTEL_EXPORTER_OTLP_PROTOCOL")
-            : settings.Read(Settings.OtlpProtocol);
-        double share = settings.Read(Settings.TraceShare).Value;
-        return collector.IsGood ? new OtlpOptions(collector.Value, isGrpc.Value, share) : null;
+        DefaultToVariable("--otlp", "OTEL_EXPORTER_OTLP_ENDPOINT");
+        bool hasCollector = settings.TryRead("--otlp", ParseCollector, out Uri collector);
+        if (hasCollector) DefaultToVariable("--otlp-protocol", "OTEL_EXPORTER_OTLP_PROTOCOL");
+        string? protocol = settings.Read("--otlp-protocol", text => ValueParsers.OneOf(text, "http/protobuf", "grpc"));
+        double ratio = settings.Read("--trace-sample-ratio", ValueParsers.Number);
+        return hasCollector ? new OtlpOptions(collector, protocol is "grpc", ratio) : null;
 
-        Reading<T> ReadOr<T>(Setting<T> setting, string variable) =>
-            settings.Read(setting, environment.GetValueOrDefault(variable) is [_, ..] text ? text : null, variable);
+        void DefaultToVariable(string flag, string name) =>
+            settings.SetDefault(flag, environment.GetValueOrDefault(name), name);
+    }
+
+    private static Parsed<Uri> ParseCollector(string text)
+    {
+        bool isValid = Uri.TryCreate($"{text.TrimEnd('/')}/", UriKind.Absolute, out Uri? url)
+            && url is { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" };
+        return ValueParsers.Check(text, isValid, url!, "an address such as http://collector:4318");
     }
 }

@@ -1,198 +1,344 @@
 using System.Collections.Immutable;
+using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Etcd;
 using Pinyon.Server.Access;
-using Pinyon.Server.Configuration.Groups;
-using Pinyon.Server.Configuration.Sources;
-using Pinyon.Server.Configuration.Table;
 using Pinyon.Server.Configuration.Values;
-using static Pinyon.Server.Configuration.Sources.SettingReader;
+using Pinyon.Server.Loaders;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>Reads the configuration of a node from all its sources.</summary>
+/// <summary>Reads and validates the server's configuration, and collects all errors.</summary>
 /// <remarks>
-/// A setting is taken from the first of these that gives it: the command line, the environment, the file of
-/// <c>--config</c>, appsettings.json in the working directory, the default. A value that a stronger source hides is
-/// not parsed, but every key of every source has to be a setting. Reading goes on after a fault, so that one start
-/// reports all of them.
+/// <see cref="PinyonOptionsBinder"/> and <see cref="PinyonOptionsValidator"/> handle the settings that applications
+/// have too. This class adds the server's own settings, its defaults and its stricter limits.
 /// </remarks>
 internal sealed class ServerOptionsReader
 {
-    private readonly ConfigurationInput _input;
-    private readonly List<string> _faults;
-    private readonly List<string> _warnings = [];
-    private readonly SettingReader _settings;
-    private readonly Aliases _aliases;
+    private const EvictionPolicyKind Midpoint = EvictionPolicyKind.MidpointLru;
+    private const double DemoCapacityShare = 0.1;
 
-    private ServerOptionsReader(ConfigurationInput input, SettingLayer flags, List<string> faults)
+    private readonly ConfigurationInput _input;
+    private readonly PinyonOptions _node;
+    private readonly List<string> _errors;
+    private readonly List<string> _warnings = [];
+    private readonly List<ConfiguredGroup> _groups = [];
+    private readonly SettingSources _settings;
+    private readonly CompatibilityFlags _compatibility;
+
+    private ServerOptionsReader(ConfigurationInput input, ILookup<string, string?> flags, List<string> errors)
     {
         _input = input;
-        _faults = faults;
-        var environment = SettingLayer.FromEnvironment(input.Environment, faults);
-        _settings = new SettingReader([flags, environment, .. Files([flags, environment])], faults);
-        _aliases = new Aliases(_settings, input, faults, _warnings);
-        _aliases.Translate();
+
+        // During a rolling update, any node may be the first to get a new group, so groups are not compared.
+        _node = new PinyonOptions { Etcd = new EtcdDiscoveryOptions([]), VerifiesClusterGroups = false };
+        _errors = _node.ConfigurationErrors;
+        _errors.AddRange(errors);
+        _settings = new SettingSources(flags, input, _errors);
+        _compatibility = new CompatibilityFlags(_settings, input, _errors, _warnings);
+        _compatibility.Translate();
     }
 
     public static ConfigurationResult Read(ConfigurationInput input)
     {
-        var faults = new List<string>();
-        var line = CommandLine.Read(input.Arguments, faults);
-        if (line.AsksForHelp)
+        List<string> errors = [];
+        ILookup<string, string?> flags = CommandLine.Parse(input.Arguments, errors);
+        if (flags.Contains(CommandLine.HelpAll)) return new() { Text = HelpText.GetFullHelp() };
+        if (flags.Contains(CommandLine.Help)) return new() { Text = HelpText.GetShortHelp() };
+        if (flags.Contains(CommandLine.Version)) return new() { Text = HelpText.GetVersion() };
+        if (flags.Contains(CommandLine.NewToken))
         {
-            return ConfigurationResult.Answer(HelpText.Help());
+            Parsed<GeneratedToken> token = GeneratedToken.Generate(string.Join(' ', flags[CommandLine.NewToken]));
+            return token.IsValid
+                ? new() { Text = token.Value.Line, Note = token.Value.Note }
+                : new() { Errors = [$"{CommandLine.NewToken} {token.Errors[0]}."] };
         }
 
-        if (line.AsksForVersion)
-        {
-            return ConfigurationResult.Answer(HelpText.Version());
-        }
-
-        if (line.NewToken is { } token)
-        {
-            Parsed<GeneratedToken> made = GeneratedToken.Generate(token);
-            return made.IsGood
-                ? ConfigurationResult.Answer(made.Value.Line) with { Note = made.Value.Note }
-                : ConfigurationResult.Refused([$"{CommandLine.NewTokenFlag} {made.Problems[0]}"]);
-        }
-
-        if (line.AsksForHealth) return new ServerOptionsReader(input, line.Layer, faults).ReadHealth();
-
-        ServerOptions? options = new ServerOptionsReader(input, line.Layer, faults).ReadOptions();
-        return options is null ? ConfigurationResult.Refused(faults) : ConfigurationResult.Ready(options);
+        var reader = new ServerOptionsReader(input, flags, errors);
+        ConfigurationResult result = flags.Contains(CommandLine.Health)
+            ? new() { Health = reader.ReadHealthUrl() }
+            : new() { Options = reader.ReadOptions() };
+        return reader._errors.Count > 0 ? new() { Errors = [.. reader._errors.Distinct()] } : result;
     }
 
-    /// <summary>Reads only where the node answers: its ports and its memory are taken.</summary>
-    private ConfigurationResult ReadHealth()
+    /// <summary>Returns the health URL. Nothing else is validated: the running node holds the ports.</summary>
+    private Uri? ReadHealthUrl()
     {
-        Reading<BindAddress> http = _settings.Read(Settings.Http);
-        string scheme = _settings.Read(Settings.HttpCert).IsGood ? "https" : "http";
-        return _faults.Count > 0
-            ? ConfigurationResult.Refused(_faults)
-            : new(null, null, []) { Health = new Uri($"{scheme}://{http.Value.ToHostPort()}/healthz") };
+        string scheme = _settings.IsGiven("--http-cert") ? "https" : "http";
+        return ReadEndpoint("--http") is { } http ? new Uri($"{scheme}://{http.ToHostPort()}/healthz") : null;
     }
 
-    private IEnumerable<SettingLayer> Files(IReadOnlyList<SettingLayer> stronger)
+    private ServerOptions ReadOptions()
     {
-        Reading<string> named = new SettingReader(stronger, _faults).Read(Settings.Config);
-        if (named.IsGood)
+        // 1. Prepare the settings that the server shares with applications, and bind them.
+        bool isCheckOnly = _settings.Read("--check", Switch);
+        SetMachineDefaults();
+        string? membersFile = ReadMembers(out ImmutableArray<Member> initialMembers);
+        ApplyServerLimits();
+        ResolveKeyFiles(isCheckOnly);
+        PinyonOptionsBinder.Bind(_settings.Reader, _node, (reader, group) =>
         {
-            yield return FileLayer.ReadNamed(named, _input.Directory, _faults);
-        }
+            ApplyEvictionDefaults(group);
+            _groups.Add(new ConfiguredGroup(reader, group));
+        });
+        AddBuiltInGroups();
+        ValidateMidpointSettings();
 
-        yield return FileLayer.ReadDefault(_input.Directory, _faults);
-    }
-
-    /// <summary>Reads every setting, then checks them against each other.</summary>
-    private ServerOptions? ReadOptions()
-    {
-        Reading<string> name = _settings.Read(Settings.Name, _input.HostName, "the machine's host name");
-        Reading<BindAddress> http = _settings.Read(Settings.Http);
-        Reading<BindAddress> peer = _settings.Read(Settings.PeerListen);
-        Reading<BindAddress> api = _settings.Read(DialectSettings.ApiPort);
-        var security = new SecurityReader(_settings, _input.Directory, _faults);
-        HttpSecurity httpSecurity = security.ReadHttp();
-        var members = new MemberReader(_settings, _input, peer, _faults);
-        PeerSecurity peerSecurity = security.ReadPeers();
-        Reading<ImmutableArray<GroupSetting>> groups = _settings.Read(Settings.GroupList);
-        Reading<bool> demo = _settings.Read(Settings.Demo);
-        Reading<long> memory = _settings.Read(
-            Settings.Memory, $"{_input.AvailableMemory / 2}", "half of the memory that is left");
-        Reading<long> maxInFlight = _settings.Read(Settings.MaxInFlight);
-
-        // What cannot be read is replaced by what fits everything else, so that the rules find other faults only.
-        string own = name.Or(members.List?[0].Name ?? "node");
+        // 2. Read the server's own settings.
         var options = new ServerOptions
         {
-            Name = own,
-            Http = http.Or(BindAddress.Harmless),
-            ApiPort = api.IsGood ? api.Value : null,
-            Dialects = DialectOptions.Read(_settings, ServerGroups.NamesOf(groups.Or([]), demo.Value), _faults),
-            IsInteractive = _settings.Read(DialectSettings.Interactive).Value,
-            HttpSecurity = httpSecurity,
-            Peer = peer.Or(BindAddress.Harmless),
-            Members = members.List ?? [members.Alone(own)],
-            ExpectedMembers = _aliases.ExpectedMembers,
-            Join = members.Join,
-            Dns = members.Dns,
-            Etcd = security.ReadEtcd(members.Etcd, members.Cluster),
-            Cluster = members.Cluster.Value,
-            GivenAddress = members.GivenAddress,
-            MembersFile = members.File,
-            PeerSecurity = peerSecurity,
-            Groups = groups.Or([]),
-            Policy = DefaultPolicy.Read(_settings, groups, _faults),
-            OnlyChecks = _settings.Read(GroupSettings.Check).Value,
-            Demo = demo.Value,
-            MemoryBytes = memory.Or(_input.AvailableMemory),
-            MaxConnections = ReadMaxConnections(groups),
-            MaxBodyBytes = _settings.Read(Settings.MaxBody).Value,
-            MaxInFlightBytes = memory.IsGood ? maxInFlight.Or(MemoryFit.AlwaysTaken) : MemoryFit.AlwaysTaken,
-            RequestTimeout = _settings.Read(Settings.RequestTimeout).Or(TimeSpan.FromSeconds(1)),
-            DrainTimeout = _settings.Read(Settings.DrainTimeout).Value,
-            MigrationTimeout = _settings.Read(Settings.MigrationTimeout).Value,
-            MigrationRate = _settings.Read(Settings.MigrationRate).Or(0),
-            LogsJson = _settings.Read(Settings.LogFormat).Value,
-            LogLevel = _settings.Read(Settings.LogLevel).Value,
+            Node = _node,
+            Groups = _groups,
+            MembersFile = membersFile,
+            InitialMembers = initialMembers,
+            ExpectedMembers = _compatibility.ExpectedMembers,
+            Http = ReadEndpoint("--http").GetValueOrDefault(),
+            ApiPort = ReadEndpoint("--api-port"),
+            CompatibilityApis =
+                CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),
+            HttpSecurity = ReadHttpSecurity(),
+            IsInteractive = _settings.Read("--interactive", Switch),
+            IsCheckOnly = isCheckOnly,
+            MaxConnections = ReadMaxConnections(),
+            MaxBodyBytes = _settings.Read("--max-body", Size),
+            DrainTimeout = _settings.Read("--drain-timeout", Duration),
+            LogsJson = _settings.Read("--log-format", text => OneOf(text, "text", "json")) is "json",
+            LogLevel = _settings.Read("--log-level", EnumName<LogLevel>),
             Otlp = OtlpOptions.Read(_settings, _input.Environment),
             Warnings = _warnings,
-            Translation = _aliases.Translation,
-            Words = new FlagWords(_settings, members.File is null ? MemberSettings.Static : MemberSettings.MembersFile),
+            Translation = _compatibility.Translation,
         };
-        members.Check(options);
-        CheckNode(options);
-        CheckListeners(options.OnlyChecks, http, peer, api);
-        return _faults.Count > 0 ? null : options;
+
+        // 3. Validate the settings together. A check may run beside a node, which already holds the memory and ports.
+        _node.AvailableMemory = isCheckOnly ? _input.TotalMemory : _input.AvailableMemory;
+        _node.DescribeOption = DescribeOption;
+        _errors.AddRange(PinyonOptionsValidator.FindErrors(_node));
+        ValidateListeners(probe: !isCheckOnly);
+        return options;
     }
 
-    /// <summary>Asks the library's rules, which are those of every node.</summary>
-    private void CheckNode(ServerOptions options)
+    private void SetMachineDefaults()
     {
-        long memory = options.OnlyChecks ? _input.WholeMemory : _input.AvailableMemory;
-        var node = new PinyonOptions { AvailableMemory = memory };
-        (options with { MembersFile = null }).Describe(node);
-        using var groups = new ServerGroups(options, TimeProvider.System);
-        foreach (GroupOptions group in groups.All) node.Groups.Add(group);
-        _faults.AddRange(PinyonOptionsValidator.FaultsOf(node).Select(fault => fault.TrimEnd('.')));
+        _settings.SetDefault("--name", _input.HostName, "the machine's host name");
+        _settings.SetDefault("--memory", $"{_input.AvailableMemory / 2}", "half of the available memory");
+        if (_settings.IsGiven("--static", "--members-file")) return;
+        if (ReadEndpoint("--peer-listen") is { IsWildcard: true } peer
+            && OwnAddress.FindSingle(_input.OwnAddresses(), peer.Address.AddressFamily) is { } only)
+        {
+            _settings.SetDefault("--advertise", $"{peer with { Address = only }}", "the machine's only address");
+        }
     }
 
-    /// <summary>Lowers the default to what the limit of open files leaves; refuses a value that is above.</summary>
-    private int ReadMaxConnections(Reading<ImmutableArray<GroupSetting>> groups)
+    /// <summary>Validates <c>--static</c>, and reads the <c>--members-file</c> as the default member list.</summary>
+    /// <returns>The full path of the members file, or null.</returns>
+    private string? ReadMembers(out ImmutableArray<Member> members)
     {
-        int loads = (int)Math.Min(groups.Or([]).Sum(group => (long)group.MostFiles), _input.MaxDescriptors);
-        int fitting = DescriptorFit.ClientConnections(_input.MaxDescriptors, loads);
+        members = [];
+        _settings.Reader.FlattenList(nameof(PinyonOptions.Members), isMap: true);
+        bool hasList = _settings.TryRead("--static", StaticList.Parse, out _);
+        if (ReadPath("--members-file") is not { } path) return null;
+
+        string subject = _settings.Describe("--members-file");
+        if (hasList) _errors.Add($"{_settings.Describe("--static")} and {subject} both list the members; use one.");
+        Parsed<ImmutableArray<Member>> file = MemberFile.Read(path);
+        _errors.AddRange(file.Errors.Select(error => $"{subject} {error}."));
+        if (!file.IsValid) _node.HasConfigurationError = key => key is nameof(PinyonOptions.Members);
+        if (file.IsValid) members = file.Value;
+        foreach (Member member in members) _node.Members.Add(member);
+        return path;
+    }
+
+    /// <summary>Rejects values outside the server's own limits. The binder then skips those settings.</summary>
+    private void ApplyServerLimits()
+    {
+        _settings.Read("--name", StaticList.ParseName);
+        _settings.Read("--cluster", text =>
+        {
+            bool isValid = text.Length <= 64 && !string.IsNullOrWhiteSpace(text) && !text.Contains('/');
+            return Check(text, isValid, text, "1 to 64 characters without a slash");
+        });
+        _settings.Read("--weight", WholeNumber);
+        _settings.Read("--memory", Size);
+        _settings.Read("--max-in-flight", Size);
+        _settings.Read("--migration-rate", Size);
+        _settings.Read("--request-timeout", Duration);
+        _settings.Read("--migration-timeout", Duration);
+    }
+
+    /// <summary>
+    /// Replaces the names of secret, certificate and key files with full paths, and checks that the files can be read.
+    /// The library would otherwise block on a named pipe.
+    /// </summary>
+    private void ResolveKeyFiles(bool isCheckOnly)
+    {
+        if (_settings.Read("--generate-secret", Switch))
+        {
+            string subject = _settings.Describe("--generate-secret");
+            string? secret = ReadPath("--peer-secret-file");
+            if (secret is null)
+            {
+                _errors.Add($"{subject} needs --peer-secret-file too.");
+            }
+            else if (!isCheckOnly && SecretFileGenerator.WriteIfMissing(secret) is { } error)
+            {
+                _errors.Add($"{subject} cannot write the secret: {error}.");
+                _settings.Find("--peer-secret-file")!.IsInvalid = true;
+            }
+        }
+
+        string[] flags =
+            ["--peer-secret-file", "--peer-cert", "--peer-key", "--peer-ca", "--etcd-ca", "--etcd-cert", "--etcd-key"];
+        foreach (string flag in flags)
+        {
+            if (ReadPath(flag) is not { } path) continue;
+            SettingNode node = _settings.Find(flag)!;
+            node.Value = path;
+            Parsed<byte[]> content = SmallFile.Read(path);
+            if (!content.IsValid) _settings.Reader.Reject(node, $"names {path}, which {content.Errors[0]}");
+        }
+    }
+
+    private void ApplyEvictionDefaults(GroupOptions group)
+    {
+        // An invalid policy is treated as midpoint-lru, so that the midpoint settings cause no follow-up errors.
+        group.Eviction = _settings.Read("--eviction", EvictionPolicy, Midpoint);
+        group.MidpointOldPercent = _settings.Read("--midpoint-old-percent", Percent, group.MidpointOldPercent);
+        group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
+    }
+
+    /// <summary>Adds the default group and the demo group, unless the configuration already defines them.</summary>
+    private void AddBuiltInGroups()
+    {
+        if (!IsConfigured(PinyonNodeOptions.DefaultGroup))
+        {
+            _node.Groups.Insert(0, new GroupOptions { Name = PinyonNodeOptions.DefaultGroup });
+            ApplyEvictionDefaults(_node.Groups[0]);
+        }
+
+        if (!_settings.Read("--demo", Switch)) return;
+        GroupOptions demo = _node.GetOrAddGroup(DemoScoresLoader.GroupName);
+        demo.Loader ??= DemoScoresLoader.LoadAsync;
+        if (IsConfigured(demo.Name)) return;
+        demo.CapacityShare = DemoCapacityShare;
+        ApplyEvictionDefaults(demo);
+
+        bool IsConfigured(string name) => _groups.Exists(group => group.Options.Name == name);
+    }
+
+    /// <summary>Rejects midpoint-lru settings that would have no effect because another policy is selected.</summary>
+    private void ValidateMidpointSettings()
+    {
+        bool isMidpointUsed = _settings.Read("--eviction", EvictionPolicy, Midpoint) == Midpoint
+            || _node.Groups.Any(group => group.Eviction == Midpoint);
+        foreach (string flag in (string[])["--midpoint-old-percent", "--midpoint-old-time"])
+        {
+            if (!isMidpointUsed && _settings.IsGiven(flag) && _settings.Find(flag) is { IsInvalid: false } node)
+            {
+                _errors.Add($"{node.Subject} needs --eviction midpoint-lru.");
+            }
+
+            _errors.AddRange(_groups.Where(group => group.Options.Eviction != Midpoint)
+                .Select(group => group.Reader.Find(Settings.Get(flag).Key))
+                .OfType<SettingNode>()
+                .Select(option => $"{option.Subject} needs eviction=midpoint-lru."));
+        }
+    }
+
+    private HttpSecurity ReadHttpSecurity()
+    {
+        string? certificate = ReadPath("--http-cert");
+        string? key = ReadPath("--http-key");
+        string? tokens = ReadPath("--tokens");
+        HttpCertificateFiles? files = certificate is null || key is null ? null : new(certificate, key);
+        ILogger logger = NullLogger.Instance;
+        TimeProvider time = TimeProvider.System;
+        if (files is not null) TryLoad("--http-cert", () => new HttpsCertificateProvider(files, logger, time));
+        else if (certificate is not null) _errors.Add($"{_settings.Describe("--http-cert")} needs --http-key too.");
+        else if (key is not null) _errors.Add($"{_settings.Describe("--http-key")} needs --http-cert too.");
+        TryLoad("--tokens", () => new TokenAuthenticator(tokens, logger, time));
+        return new HttpSecurity(files, tokens);
+
+        void TryLoad(string flag, Func<IDisposable> load)
+        {
+            try
+            {
+                load().Dispose();
+            }
+            catch (InvalidDataException exception)
+            {
+                _errors.Add($"{_settings.Describe(flag)} cannot be used: {exception.Message.TrimEnd('.')}.");
+            }
+        }
+    }
+
+    /// <summary>Lowers the default connection limit to fit the open-file limit, and rejects a higher value.</summary>
+    private int ReadMaxConnections()
+    {
+        const string Flag = "--max-connections";
+        int loaderFiles = (int)Math.Min(_groups.Sum(group => group.MaxOpenFiles), _input.MaxDescriptors);
+        int available = FileDescriptorBudget.GetClientConnections(_input.MaxDescriptors, loaderFiles);
+        int wanted = _settings.Read(Flag, WholeNumber, 1);
+        if (wanted <= available) return wanted;
+
         string limit = $"the limit of open files (ulimit -n) is {_input.MaxDescriptors}";
-        Reading<int> given = _settings.Read(Settings.MaxConnections, fallback: null, "");
-        int wanted = given.IsGood ? given.Value : Settings.MaxConnections.Parse(Settings.MaxConnections.Default!).Value;
-        if (wanted <= fitting) return wanted;
-
-        if (fitting < 1)
+        if (available < 1)
         {
-            _faults.Add($"The node has no place for clients: {limit}, and has to be "
-                + $"{DescriptorFit.Least(loads)} or more");
+            _errors.Add($"No file descriptors are left for clients: {limit}; raise it to "
+                + $"{FileDescriptorBudget.GetMinLimit(loaderFiles)} or more.");
         }
-        else if (given.IsGood)
+        else if (_settings.IsGiven(Flag))
         {
-            _faults.Add($"{given.Subject} is {wanted}, but {limit}, which leaves {fitting} for clients");
+            _errors.Add($"{_settings.Describe(Flag)} is {wanted}, but {limit}, which leaves {available} for clients.");
         }
 
-        _warnings.Add($"{Settings.MaxConnections.Flag} is {fitting}, not {wanted}: {limit}.");
-        return fitting;
+        _warnings.Add($"{Flag} is {available}, not {wanted}: {limit}.");
+        return available;
     }
 
-    private void CheckListeners(bool onlyChecks, params Reading<BindAddress>[] all)
+    /// <summary>Rejects endpoints that share a port and, if requested, endpoints that cannot be bound.</summary>
+    private void ValidateListeners(bool probe)
     {
-        Reading<BindAddress>[] listeners = Array.FindAll(all, listener => listener.IsGood);
-        foreach ((int i, (string subject, _, BindAddress address)) in listeners.Index())
+        List<(string Subject, BindAddress Address)> earlier = [];
+        foreach (string flag in (string[])["--http", "--peer-listen", "--api-port"])
         {
-            if (Array.Find(listeners[..i], other => other.Value.CollidesWith(address)) is { IsGood: true } first)
+            if (ReadEndpoint(flag) is not { } address) continue;
+            string subject = _settings.Describe(flag);
+            if (earlier.Find(other => other.Address.CollidesWith(address)).Subject is { } first)
             {
-                _faults.Add($"{first.Subject} and {subject} both take port {address.Port}; give each its own");
+                _errors.Add($"{first} and {subject} both use port {address.Port}; give each its own.");
             }
-            else if (!onlyChecks && _input.Probe(address) is { } problem)   // --check may run beside a node
+            else if (probe && _input.Probe(address) is { } error)
             {
-                _faults.Add($"{subject} {problem}");
+                _errors.Add($"{subject} {error}.");
             }
+
+            earlier.Add((subject, address));
         }
     }
+
+    /// <summary>Names an option of the node or of a group by its flag and source, for the validator's errors.</summary>
+    private string DescribeOption(string key, string? group)
+    {
+        if (group is not null)
+        {
+            SettingReader? reader = _groups.Find(each => each.Options.Name == group)?.Reader;
+            return reader?.Find(key)?.Subject ?? OptionError.Describe(key, group);
+        }
+
+        if (key is nameof(PinyonOptions.Members) && !_settings.IsGiven("--static")) key = "MembersFile";
+
+        // A section such as Etcd is described by the flag of its first key.
+        Setting? setting = Settings.All.FirstOrDefault(each => each.Key == key || each.Key.Split(':')[0] == key);
+        return setting is null ? key : _settings.Describe(setting.Flag);
+    }
+
+    private BindAddress? ReadEndpoint(string flag) =>
+        _settings.TryRead(flag, Endpoint, out IPEndPoint value) ? new BindAddress(value.Address, value.Port) : null;
+
+    /// <summary>Returns the full path of the file that a flag names, or null if the flag is unset or invalid.</summary>
+    private string? ReadPath(string flag) => _settings.TryRead(flag, FileName, out string name)
+        ? Path.GetFullPath(Path.Combine(_input.Directory, name))
+        : null;
 }

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Pinyon.Server.Configuration.Table;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Membership;
@@ -73,7 +73,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
             Parsed<byte[]> content = SmallFile.Read(_path);
             if (!HasSettled(content)) return;
             Parsed<ImmutableArray<Member>> members = MemberFile.Parse(content, _path);
-            if (ReportErrors(members.Problems)) Publish(members.Value);
+            if (ReportErrors(members.Errors)) Publish(members.Value);
         }
         catch (Exception exception)
         {
@@ -99,14 +99,14 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     }
 
     private static bool IsSame(Parsed<byte[]> one, Parsed<byte[]> other) =>
-        one.Problems.SequenceEqual(other.Problems) && one.Value.AsSpan().SequenceEqual(other.Value);
+        one.Errors.SequenceEqual(other.Errors) && one.Value.AsSpan().SequenceEqual(other.Value);
 
     /// <summary>Logs the file's validation errors, unless they are the same as at the previous poll.</summary>
     /// <returns>True if there are no errors, so that the file can be used.</returns>
     private bool ReportErrors(ImmutableArray<string> problems)
     {
         string errors = string.Join("; ", problems);
-        if (errors != _lastErrors && errors.Length > 0) LogInvalidFile(_logger, MemberSettings.MembersFile.Flag, errors);
+        if (errors != _lastErrors && errors.Length > 0) LogInvalidFile(_logger, "--members-file", errors);
         _lastErrors = errors;
         return errors.Length == 0;
     }

@@ -51,7 +51,7 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
         _traces = Sdk.CreateTracerProviderBuilder()
             .SetResourceBuilder(CreateResource(nodeName))
             .AddSource(NodeMeter.Name, RequestTracing.SourceName)
-            .SetSampler(new ParentBasedSampler(new RequestSampler(new TraceIdRatioBasedSampler(otlp.TraceShare))))
+            .SetSampler(new ParentBasedSampler(new RequestSampler(new TraceIdRatioBasedSampler(otlp.TraceSampleRatio))))
             .AddProcessor(new BatchActivityExportProcessor(new OtlpTraceExporter(CreateExporterOptions(otlp, "traces"))))
             .Build();
         return Task.CompletedTask;

@@ -25,7 +25,8 @@ internal static class ClientRows
         new()
         {
             Resource = "Files and sockets",
-            Bound = "`ulimit -n`: {DescriptorFit.Own} are kept for the process itself, and some for members and loads",
+            Bound = "`ulimit -n`: {FileDescriptorBudget.Reserved} are kept for the process itself, and some "
+                + "for members and loads",
             WhenFull = "The limits of connections add up to less",
             Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_HarmNobody",
         },
@@ -161,7 +162,7 @@ internal static class ClientRows
         new()
         {
             Resource = "The answer of an origin",
-            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-value-size` of the group",
+            Bound = "{ConfiguredGroup.DefaultMaxValueBytes:bytes}, or `max-value-size` of the group",
             Time = "As the load",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
@@ -170,7 +171,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Connections of a group to a database host",
-            Bound = "{GroupWords.DefaultSqlLoads}, or `max-concurrent-loads`; each counts as "
+            Bound = "{ConfiguredGroup.DefaultSqlLoads}, or `max-concurrent-loads`; each counts as "
                 + "{SqlLoaderOptions.FileDescriptorsPerLoad} open files",
             Time = "{SqlLoader.ConnectTimeoutSeconds} s to open, about {SqlLoader.IdleTimeoutSeconds} s without work",
             WhenFull = "The next load waits for its turn",
@@ -198,7 +199,7 @@ internal static class ClientRows
         new()
         {
             Resource = "The value of a query",
-            Bound = "{GroupWords.DefaultMaxLoadBytes:bytes}, or `max-value-size`; several times that while it "
+            Bound = "{ConfiguredGroup.DefaultMaxValueBytes:bytes}, or `max-value-size`; several times that while it "
                 + "is converted",
             Time = "As the load",
             WhenFull = "The load fails",

@@ -21,7 +21,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Connections that have not shown yet what they are",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed",
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
+                + "files allowed",
             Time = "{PeerListener.HandshakeTimeout}",
             WhenFull = "The oldest is closed; a member shows it at once",
             Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
@@ -30,7 +31,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Lanes, each with a thread and a stack of {ConnectionThread.StackBytes:bytes}",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed; "
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
+                + "files allowed; "
                 + "1/8 of them for strangers",
             Time = "{ServerConnection.HandshakeTimeout} for the hello",
             WhenFull = "The oldest is closed, a stranger's before a member's",
@@ -40,7 +42,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Connections for large messages",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{DescriptorFit.PeerPart} of the open files allowed; "
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
+                + "files allowed; "
                 + "1/8 of them for strangers",
             WhenFull = "The oldest is closed, a stranger's before a member's",
             Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],

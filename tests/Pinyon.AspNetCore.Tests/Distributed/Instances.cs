@@ -27,7 +27,7 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
             options.Name = members[number].Name;
             options.MemoryBytes = 64 << 20;
             options.RequestTimeout = TimeSpan.FromSeconds(30);
-            options.HandsOver = false;
+            options.MigratesSlots = false;
             Array.ForEach(members, options.Members.Add);
         }));
         return builder.Build();

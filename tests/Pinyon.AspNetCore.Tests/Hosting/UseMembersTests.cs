@@ -55,7 +55,7 @@ public sealed class UseMembersTests
             MachineAddresses = () => machine.Select(IPAddress.Parse),
         };
 
-        (PinyonOptionsValidator.FaultsOf(options).Count == 0 ? $"{OwnAddress.Of(options)}" : null).ShouldBe(own);
+        (PinyonOptionsValidator.FindErrors(options).Count == 0 ? $"{OwnAddress.Resolve(options)}" : null).ShouldBe(own);
     }
 
     [Fact]
@@ -73,10 +73,10 @@ public sealed class UseMembersTests
             "UseGossip: 'nowhere' is not an address of the form HOST:PORT.",
             "UseStatic: 'a' is not a member of the form NAME=HOST:PORT.",
             "JoinAsLiteMember needs at least one address.",
-            "Pinyon:Etcd needs the package Pinyon.Etcd, and a call of UseEtcd().",
-            "Weight must be 1 unless members find each other by gossip or etcd: the others would not learn it.",
-            "Seeds and Dns each say who the members are; give one.",
-            "Members on other machines need a port of this node, where non-members could read and write all "
+            "Pinyon:Etcd needs the package Pinyon.Etcd and a call to UseEtcd().",
+            "Weight must be 1 unless members use gossip or etcd; no other provider publishes weights.",
+            "Seeds and Dns each select a membership provider; use one.",
+            "Members on other machines need an open peer port on this node, where non-members could read and write all "
                 + "entries; give all members PeerSecretFile, or allow it with InsecurePeers.",
             "Node 'far': UseDns: 'shop' is not an address of the form HOST:PORT.",
         ]);

@@ -1,3 +1,4 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 
@@ -17,13 +18,15 @@ public sealed class ContainerSettingsTests
     {
         using var scene = new Scene { Addresses = ["127.0.0.1", "::1", "fe80::5", "fd00::5", "10.0.0.5"] };
 
-        $"{scene.OptionsOf([.. flags.Split(' '), "--insecure-peers"]).Advertise}".ShouldBe(expected);
+        PinyonOptions node = scene.OptionsOf([.. flags.Split(' '), "--insecure-peers"]).Node;
+
+        OwnAddress.Resolve(node).ToString().ShouldBe(expected);
     }
 
     [Fact]
     public void Advertise_MachineWithTwoAddresses_IsNotGuessed() =>
-        new Scene { Addresses = ["10.0.0.5", "172.17.0.1"] }.FaultsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
-            .ShouldHaveSingleItem().ShouldEndWith("with --advertise.");
+        new Scene { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
+            .ShouldHaveSingleItem().ShouldContain("; set --advertise to ");
 
     [Theory]
     [InlineData("--health", "http://127.0.0.1:8000/healthz")]
@@ -42,7 +45,7 @@ public sealed class ContainerSettingsTests
     [InlineData("--generate-secret", "--generate-secret needs --peer-secret-file too.")]
     [InlineData("--generate-secret --peer-secret-file secret", "--generate-secret cannot write the secret: ")]
     public void Flags_ThatCannotWork_AreRefused(string flags, string beginning) =>
-        new Scene().FaultsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
+        new Scene().ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
 
     [Fact]
     public async Task Secret_MadeByManyAtOnce_IsTheSameForAllAndPrivate()

@@ -1,16 +1,15 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Groups;
-using Pinyon.Server.Configuration.Table;
 
 namespace Pinyon.Server.Tests.Configuration;
 
 public sealed class HelpTextTests
 {
-    private static readonly string[] Lines = HelpText.Help().Split('\n');
+    private static readonly string[] Lines = HelpText.GetFullHelp().Split('\n');
 
     /// <summary>The text as if it had one line.</summary>
     private static readonly string Words =
-        string.Join(' ', HelpText.Help().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
+        string.Join(' ', HelpText.GetFullHelp().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
 
     [Fact]
     public void Help_EverySetting_IsToldWithMeaningDefaultAndVariable()
@@ -18,23 +17,24 @@ public sealed class HelpTextTests
         foreach (Setting setting in Settings.All)
         {
             Words.ShouldContain(
-                $" {setting.Flag} {setting.Shape} {setting.Meaning} "
-                    + $"{setting.EnvironmentName}; default: {setting.DefaultInWords} ");
+                $" {setting.Usage} {setting.Description} {setting.Variable}; default: {setting.DefaultText} ");
         }
     }
 
     [Fact]
-    public void Help_EveryWordOfAGroup_IsExplained() =>
-        GroupWords.All.ShouldAllBe(word => Words.Contains($" ;{word.Name}= {word.Meaning.Replace("`", "")} "));
+    public void Help_EveryGroupOption_IsExplained() =>
+        GroupOptionTable.All.ShouldAllBe(option =>
+            Words.Contains($" ;{GroupList.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
 
     [Fact]
-    public void Help_Meanings_StandInOneColumn()
+    public void ShortHelp_FitsOneScreenAndPointsToTheRest()
     {
-        int[] columns = [.. Settings.All.Select(setting =>
-            Lines.Single(line => line.StartsWith($"  {setting.Flag} ", StringComparison.Ordinal))
-                .IndexOf($" {setting.Meaning.Split(' ')[0]} ", StringComparison.Ordinal))];
+        string[] lines = HelpText.GetShortHelp().TrimEnd().Split('\n');
 
-        columns.Distinct().ShouldHaveSingleItem();
+        lines.Length.ShouldBeLessThanOrEqualTo(24);
+        lines.ShouldAllBe(line => line.Length <= 80);
+        lines.ShouldContain(line => line.StartsWith("  --help-all "));
+        new Scene().Read("--help-all").Text.ShouldBe(HelpText.GetFullHelp());
     }
 
     [Fact]
@@ -47,9 +47,9 @@ public sealed class HelpTextTests
     public void Help_Examples_AreThereAndStart(string example)
     {
         using var scene = new Scene();
-        string told = HelpText.Help().Replace(" \\\n     ", "", StringComparison.Ordinal);
+        string told = HelpText.GetShortHelp();
 
         told.ShouldContain($"pinyon-server {example}\n");
-        scene.FaultsOf(example.Split(' ')).ShouldBeEmpty();
+        scene.ErrorsOf(example.Split(' ')).ShouldBeEmpty();
     }
 }

@@ -19,7 +19,7 @@ public sealed class OtlpOptionsTests
 
     [Fact]
     public void Settings_ThatAreWrong_AreAllNamed() =>
-        new Scene().FaultsOf("--otlp", "a:4318", "--otlp-protocol", "udp", "--trace-sample-ratio", "2").ShouldBe(
+        new Scene().ErrorsOf("--otlp", "a:4318", "--otlp-protocol", "udp", "--trace-sample-ratio", "2").ShouldBe(
         [
             "--otlp takes an address such as http://collector:4318, not 'a:4318'.",
             "--otlp-protocol takes one of http/protobuf, grpc, not 'udp'.",

@@ -42,7 +42,7 @@ internal sealed class Scene : IDisposable
         Directory = Directory,
         HostName = HostName,
         AvailableMemory = 4L << 30,
-        WholeMemory = 8L << 30,
+        TotalMemory = 8L << 30,
         MaxDescriptors = MaxDescriptors,
         Probe = address => Probe(address),
         OwnAddresses = () => Addresses.Select(IPAddress.Parse),
@@ -51,15 +51,15 @@ internal sealed class Scene : IDisposable
     public ServerOptions OptionsOf(params string[] arguments)
     {
         ConfigurationResult result = Read(arguments);
-        result.Faults.ShouldBeEmpty();
+        result.Errors.ShouldBeEmpty();
         return result.Options.ShouldNotBeNull();
     }
 
-    public string[] FaultsOf(params string[] arguments)
+    public string[] ErrorsOf(params string[] arguments)
     {
         ConfigurationResult result = Read(arguments);
-        (result.Options is null).ShouldBe(result.Faults.Length > 0, "either options or faults");
-        return [.. result.Faults];
+        (result.Options is null).ShouldBe(result.Errors.Length > 0, "either options or faults");
+        return [.. result.Errors];
     }
 
     public void Dispose()

@@ -2,10 +2,10 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Values;
 using Pinyon.TestKit;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -19,15 +19,15 @@ public sealed class ServerOptionsReaderTests
 
         ServerOptions options = scene.OptionsOf();
 
-        options.Name.ShouldBe("host7");
+        options.Node.Name.ShouldBe("host7");
         options.Http.ToString().ShouldBe("127.0.0.1:8080");
         options.Peer.ToString().ShouldBe("127.0.0.1:7946");
-        options.Advertise.ShouldBe(new HostPort("127.0.0.1", 7946));
-        options.Members.ShouldBe([new Member("host7", "127.0.0.1:7946")]);
-        options.MemoryBytes.ShouldBe(2L << 30);
+        OwnAddress.Resolve(options.Node).ShouldBe(new HostPort("127.0.0.1", 7946));
+        options.Node.CreateStaticMembership().Current.Members.ShouldBe([new Member("host7", "127.0.0.1:7946")]);
+        options.Node.MemoryBytes.ShouldBe(2L << 30);
         options.MaxConnections.ShouldBe(10_000);
         options.MaxBodyBytes.ShouldBe(64 << 20);
-        options.RequestTimeout.ShouldBe(TimeSpan.FromSeconds(3));
+        options.Node.RequestTimeout.ShouldBe(TimeSpan.FromSeconds(3));
         options.DrainTimeout.ShouldBe(TimeSpan.FromSeconds(5));
         options.LogsJson.ShouldBeFalse();
         options.LogLevel.ShouldBe(LogLevel.Information);
@@ -44,15 +44,15 @@ public sealed class ServerOptionsReaderTests
             "--advertise", "b:2", "--memory", "1GB", "--max-connections", "7", "--max-body", "1MB",
             "--request-timeout", "500ms", "--drain-timeout", "0s", "--log-format", "JSON", "--log-level", "debug");
 
-        options.Name.ShouldBe("n2");
+        options.Node.Name.ShouldBe("n2");
         options.Http.ToString().ShouldBe("0.0.0.0:9528");
         options.Peer.ToString().ShouldBe("[::]:7947");
-        options.Advertise.ShouldBe(new HostPort("b", 2));
-        options.Members.ShouldBe([new Member("n1", "a:1"), new Member("n2", "b:2")]);
-        options.MemoryBytes.ShouldBe(1 << 30);
+        OwnAddress.Resolve(options.Node).ShouldBe(new HostPort("b", 2));
+        options.Node.Members.ShouldBe([new Member("n1", "a:1"), new Member("n2", "b:2")]);
+        options.Node.MemoryBytes.ShouldBe(1 << 30);
         options.MaxConnections.ShouldBe(7);
         options.MaxBodyBytes.ShouldBe(1 << 20);
-        options.RequestTimeout.ShouldBe(TimeSpan.FromMilliseconds(500));
+        options.Node.RequestTimeout.ShouldBe(TimeSpan.FromMilliseconds(500));
         options.DrainTimeout.ShouldBe(TimeSpan.Zero);
         options.LogsJson.ShouldBeTrue();
         options.LogLevel.ShouldBe(LogLevel.Debug);
@@ -69,8 +69,7 @@ public sealed class ServerOptionsReaderTests
 
         ServerOptions options = scene.OptionsOf([.. line.Split(' '), "--insecure-peers"]);
 
-        options.Advertise.ToString().ShouldBe(advertise);
-        options.Members.ShouldContain(new Member(options.Name, advertise));
+        OwnAddress.Resolve(options.Node).ToString().ShouldBe(advertise);
     }
 
     [Fact]
@@ -78,10 +77,10 @@ public sealed class ServerOptionsReaderTests
     {
         using var scene = new Scene();
 
-        scene.OptionsOf("--join", "localhost:1, [::1]:2").Join!.Value
+        scene.OptionsOf("--join", "localhost:1, [::1]:2").Node.Seeds
             .ShouldBe([new HostPort("localhost", 1), new HostPort("::1", 2)]);
-        scene.OptionsOf().Join!.Value.ShouldBeEmpty();
-        scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Join.ShouldBeNull();
+        scene.OptionsOf().Node.Seeds.ShouldBeEmpty();
+        scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Node.Seeds.ShouldBeEmpty();
     }
 
     [Fact]
@@ -95,14 +94,16 @@ public sealed class ServerOptionsReaderTests
             .WithFile("b", key.ExportPkcs8PrivateKeyPem()).WithFile("c", authority.Pem);
         string directory = scene.Directory + Path.DirectorySeparatorChar;
 
-        PeerSecurity secret =
-            scene.OptionsOf("--peer-listen", "10.0.0.1:1", "--peer-secret-file", "secret").PeerSecurity;
-        PeerSecurity certificate = scene.OptionsOf(
-            "--peer-listen", "10.0.0.1:1", "--peer-cert", "a", "--peer-key", "b", "--peer-ca", "c").PeerSecurity;
+        PinyonOptions secret = scene.OptionsOf("--peer-listen", "10.0.0.1:1", "--peer-secret-file", "secret").Node;
+        PinyonOptions certificate = scene.OptionsOf(
+            "--peer-listen", "10.0.0.1:1", "--peer-cert", "a", "--peer-key", "b", "--peer-ca", "c").Node;
 
-        secret.ShouldBe(new PeerSecurity(directory + "secret", null, IsInsecure: false));
-        certificate.Certificate.ShouldBe(new PeerCertificateFiles(directory + "a", directory + "b", directory + "c"));
-        scene.OptionsOf().PeerSecurity.ShouldBe(new PeerSecurity(null, null, IsInsecure: false));
+        (secret.PeerSecretFile, secret.PeerCertificate, secret.InsecurePeers)
+            .ShouldBe((directory + "secret", null, false));
+        certificate.PeerCertificate
+            .ShouldBe(new PeerCertificateFiles(directory + "a", directory + "b", directory + "c"));
+        PinyonOptions plain = scene.OptionsOf().Node;
+        (plain.PeerSecretFile, plain.PeerCertificate, plain.InsecurePeers).ShouldBe((null, null, false));
     }
 
     [Fact]
@@ -112,8 +113,8 @@ public sealed class ServerOptionsReaderTests
 
         ServerOptions options = scene.OptionsOf("--name", "n2", "--members-file", "members");
 
-        options.Members.ShouldBe([new Member("n1", "a:1"), new Member("n2", "b:2")]);
-        options.Advertise.ToString().ShouldBe("b:2");
+        options.Node.Members.ShouldBe([new Member("n1", "a:1"), new Member("n2", "b:2")]);
+        OwnAddress.Resolve(options.Node).ToString().ShouldBe("b:2");
         File.ReadAllText(options.MembersFile.ShouldNotBeNull()).ShouldStartWith("# two");
         scene.OptionsOf().MembersFile.ShouldBeNull();
     }
@@ -125,18 +126,17 @@ public sealed class ServerOptionsReaderTests
         string file = Path.Combine(Path.GetDirectoryName(scene.OptionsOf("--name", "n1", "--members-file", "others")
             .MembersFile)!, "members");
 
-        scene.FaultsOf("--name", "n1", "--members-file", "members", "--static", "n1=a:1", "--memory", "1MB").ShouldBe(
+        scene.ErrorsOf("--name", "n1", "--members-file", "members", "--static", "n1=a:1", "--memory", "1MB").ShouldBe(
         [
-            "--static and --members-file both list the members; give one of them.",
+            "--static and --members-file both list the members; use one.",
             $"--members-file takes entries of the form NAME=HOST:PORT, not 'x', in {file}.",
             $"--members-file names two members 'n1', in {file}.",
-            $"--members-file names {file}, whose last line has no end: it may be half of a line, so end it with a "
-                + "newline.",
+            $"--members-file names {file}, whose last line may be incomplete; end it with a newline.",
             "--memory must be 16MB or more, not 1MB.",
         ]);
-        scene.FaultsOf("--name", "n3", "--members-file", "others").ShouldBe(
+        scene.ErrorsOf("--name", "n3", "--members-file", "others").ShouldBe(
             ["--members-file has no entry for this node: --name is 'n3', and the list names 'n1'."]);
-        scene.FaultsOf("--members-file", "none").Single().ShouldEndWith("none, which does not exist.");
+        scene.ErrorsOf("--members-file", "none").Single().ShouldEndWith("none, which does not exist.");
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class ServerOptionsReaderTests
             $"--max-connections is {fitting}, not 10000: the limit of open files (ulimit -n) is 1024.");
 
         scene.OptionsOf("--max-connections", $"{fitting}").Warnings.ShouldBeEmpty();
-        scene.FaultsOf("--max-connections", $"{fitting + 1}").ShouldBe([
+        scene.ErrorsOf("--max-connections", $"{fitting + 1}").ShouldBe([
             $"--max-connections is {fitting + 1}, but the limit of open files (ulimit -n) is 1024, "
                 + $"which leaves {fitting} for clients.",
         ]);
@@ -163,8 +163,8 @@ public sealed class ServerOptionsReaderTests
     {
         using var scene = new Scene { MaxDescriptors = 256 };
 
-        scene.FaultsOf().ShouldHaveSingleItem().ShouldStartWith(
-            "The node has no place for clients: the limit of open files (ulimit -n) is 256, and has to be ");
+        scene.ErrorsOf().ShouldHaveSingleItem().ShouldStartWith(
+            "No file descriptors are left for clients: the limit of open files (ulimit -n) is 256; raise it to ");
     }
 
     [Fact]
@@ -187,7 +187,7 @@ public sealed class ServerOptionsReaderTests
     public void Read_DifferentSources_AddUp()
     {
         using Scene scene = new Scene()
-            .WithFile("appsettings.json", """{"pinyon": {"memory": "32MB"}}""")
+            .WithFile("appsettings.json", """{"pinyon": {"memoryBytes": "32MB"}}""")
             .WithFile("cache.json", """{"DrainTimeout": "1s"}""")
             .WithVariable("PINYON__CONFIG", "cache.json")
             .WithVariable("pinyon__maxbody", "2MB")
@@ -196,8 +196,8 @@ public sealed class ServerOptionsReaderTests
 
         ServerOptions options = scene.OptionsOf("--name", "n1");
 
-        options.Name.ShouldBe("n1");
-        options.MemoryBytes.ShouldBe(32 << 20);
+        options.Node.Name.ShouldBe("n1");
+        options.Node.MemoryBytes.ShouldBe(32 << 20);
         options.DrainTimeout.ShouldBe(TimeSpan.FromSeconds(1));
         options.MaxBodyBytes.ShouldBe(2 << 20);
         options.LogLevel.ShouldBe(LogLevel.Information);
@@ -207,9 +207,9 @@ public sealed class ServerOptionsReaderTests
     public void Read_ListInAFile_IsTheSameAsCommas()
     {
         using Scene scene = new Scene()
-            .WithFile("cache.json", """{"Name": "n1", "Static": ["n1=a:1", "n2=b:2"], "Memory": null}""");
+            .WithFile("cache.json", """{"Name": "n1", "Members": ["n1=a:1", "n2=b:2"], "MemoryBytes": null}""");
 
-        scene.OptionsOf("--config", "cache.json").Members
+        scene.OptionsOf("--config", "cache.json").Node.Members
             .ShouldBe([new Member("n1", "a:1"), new Member("n2", "b:2")]);
     }
 
@@ -220,8 +220,8 @@ public sealed class ServerOptionsReaderTests
     [InlineData("\"\"")]
     public void Read_NothingInAFile_IsTheSameAsNoKey(string nothing)
     {
-        using Scene scene = new Scene()
-            .WithFile("cache.json", $$"""{"Groups": {{nothing}}, "Static": {{nothing}}, "Memory": {{nothing}}}""");
+        using Scene scene = new Scene().WithFile(
+            "cache.json", $$"""{"Groups": {{nothing}}, "Members": {{nothing}}, "MemoryBytes": {{nothing}}}""");
 
         scene.OptionsOf("--config", "cache.json").Groups.ShouldBeEmpty();
     }
@@ -229,9 +229,9 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_WrongValueHiddenByAStrongerSource_DoesNotMatter()
     {
-        using Scene scene = new Scene().WithVariable("PINYON__MEMORY", "lots");
+        using Scene scene = new Scene().WithVariable("PINYON__MEMORY_BYTES", "lots");
 
-        scene.OptionsOf("--memory", "16MB").MemoryBytes.ShouldBe(16 << 20);
+        scene.OptionsOf("--memory", "16MB").Node.MemoryBytes.ShouldBe(16 << 20);
     }
 
     [Theory]
@@ -245,8 +245,8 @@ public sealed class ServerOptionsReaderTests
 
         ConfigurationResult result = scene.Read(line.Split(' '));
 
-        result.Text.ShouldBe(HelpText.Help());
-        result.Faults.ShouldBeEmpty();
+        result.Text.ShouldBe(HelpText.GetShortHelp());
+        result.Errors.ShouldBeEmpty();
         result.Options.ShouldBeNull();
     }
 
@@ -260,7 +260,7 @@ public sealed class ServerOptionsReaderTests
     {
         using var scene = new Scene();
 
-        scene.FaultsOf("--new-token", wanted).ShouldHaveSingleItem()
+        scene.ErrorsOf("--new-token", wanted).ShouldHaveSingleItem()
             .ShouldStartWith(
                 "--new-token takes NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and ");
     }

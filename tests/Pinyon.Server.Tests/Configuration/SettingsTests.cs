@@ -1,5 +1,5 @@
-using System.Reflection;
-using Pinyon.Server.Configuration.Table;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration;
 
@@ -7,39 +7,29 @@ public sealed class SettingsTests
 {
     public static TheoryData<string> Flags => [.. Settings.All.Select(setting => setting.Flag)];
 
-    [Fact]
-    public void All_EveryFieldOfTheTable_IsInItOnce()
-    {
-        IEnumerable<Setting> fields = typeof(Settings).Assembly.GetTypes()
-            .Where(type => type.Namespace == typeof(Settings).Namespace && !type.ContainsGenericParameters)
-            .SelectMany(table => table.GetFields(BindingFlags.Public | BindingFlags.Static))
-            .Select(field => field.GetValue(null)).OfType<Setting>();
-
-        Settings.All.ShouldBe(fields, ignoreOrder: true);
-    }
-
     [Theory]
-    [InlineData("--memory", "PINYON__MEMORY", "Memory")]
+    [InlineData("--memory", "PINYON__MEMORY_BYTES", "MemoryBytes")]
+    [InlineData("--etcd-key", "PINYON__ETCD__KEY_FILE", "Etcd:KeyFile")]
     [InlineData("--max-connections", "PINYON__MAX_CONNECTIONS", "MaxConnections")]
     public void Names_Flag_MakesTheOthers(string flag, string environmentName, string fileKey)
     {
         Setting setting = Settings.All.Single(setting => string.Equals(setting.Flag, flag, StringComparison.Ordinal));
 
-        setting.EnvironmentName.ShouldBe(environmentName);
-        setting.FileKey.ShouldBe(fileKey);
+        setting.Variable.ShouldBe(environmentName);
+        setting.Key.ShouldBe(fileKey);
     }
 
     [Theory]
     [MemberData(nameof(Flags))]
-    public void IsNamed_ItsOwnNames_MeanItAndNoOther(string flag)
+    public void KeysEqual_ItsOwnNames_MeanItAndNoOther(string flag)
     {
         Setting setting = Settings.All.Single(setting => string.Equals(setting.Flag, flag, StringComparison.Ordinal));
-        string variable = setting.EnvironmentName["PINYON__".Length..];
-        string[] names = [flag[2..], variable, setting.FileKey, setting.FileKey.ToLowerInvariant()];
+        string variable = setting.Variable["PINYON__".Length..].Replace("__", ":", StringComparison.Ordinal);
+        string[] names = [variable, setting.Key, setting.Key.ToLowerInvariant()];
 
         foreach (string name in names)
         {
-            Settings.All.Where(candidate => candidate.IsNamed(name)).ShouldBe([setting], name);
+            Settings.All.Where(candidate => SettingNode.KeysEqual(candidate.Key, name)).ShouldBe([setting], name);
         }
     }
 
@@ -56,7 +46,7 @@ public sealed class SettingsTests
     {
         string[] words = given.Split(' ');
 
-        new Scene().FaultsOf(words).ShouldBe([$"{words[0]} {problem}."]);
+        new Scene().ErrorsOf(words).ShouldBe([$"{words[0]} {problem}."]);
     }
 
     [Theory]
@@ -70,5 +60,5 @@ public sealed class SettingsTests
     [InlineData("--memory 4GB")]
     [InlineData("--memory 4GB --max-in-flight 128MB")]
     [InlineData("--memory 3GB --max-in-flight 1GB")]
-    public void Parse_OnTheBounds_IsTaken(string given) => new Scene().FaultsOf(given.Split(' ')).ShouldBeEmpty();
+    public void Parse_OnTheBounds_IsTaken(string given) => new Scene().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
 }

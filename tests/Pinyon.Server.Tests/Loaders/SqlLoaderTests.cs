@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Microsoft.Data.Sqlite;
 using MySqlConnector;
-using Pinyon.Server.Configuration.Groups;
+using Pinyon.Server.Configuration;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.TestKit.Processes;
 
@@ -212,7 +212,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("SELECT 1 /* @key */ -- @key", false)]
     [InlineData("SELECT v FROM t WHERE k = 'it''s'||@key||'x'", true)]
     public void Query_WithTheKeyInQuotesOrComments_HasNoParameter(string query, bool isGood) =>
-        GroupOrigin.Query(query).IsGood.ShouldBe(isGood);
+        ConfiguredGroup.ParseQuery(query).IsValid.ShouldBe(isGood);
 
     [Theory]
     [MemberData(nameof(Servers))]

@@ -37,7 +37,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     {
         Write("a=a.test:7946\na=b.test:7946\nb:c\nd=0.0.0.0:1");
 
-        MemberFile.Read(File).Problems.ShouldBe([
+        MemberFile.Read(File).Errors.ShouldBe([
             $"takes entries of the form NAME=HOST:PORT, not 'b:c', in {File}",
             $"names two members 'a', in {File}",
             $"puts 'd' at 0.0.0.0:1, an address that no other member can connect to, in {File}",
@@ -164,7 +164,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A, B]);
         _log.Lines.ShouldBe([
-            $"Warning: --members-file names {File}, whose last line has no end: it may be half of a line, so end it "
+            $"Warning: --members-file names {File}, whose last line may be incomplete; end it "
                 + "with a newline. The member list is unchanged until the file is fixed.",
         ]);
     }
@@ -183,8 +183,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(Reads);
 
         source.Current.Members.ShouldBe([A]);
-        _log.Lines[0].ShouldBe($"Warning: --members-file names {File}, which cannot be read: it is no file, but a pipe "
-            + "or a device. The member list is unchanged until the file is fixed.");
+        _log.Lines[0].ShouldBe($"Warning: --members-file names {File}, which cannot be read: it is a pipe or a device, "
+            + "not a regular file. The member list is unchanged until the file is fixed.");
     }
 
     public void Dispose()

@@ -40,23 +40,23 @@ spec:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}
           env:
-            - {name: PINYON__PEER_LISTEN, value: "0.0.0.0:7946"}
-            - {name: PINYON__JOIN, value: "{{ .Release.Name }}-members:7946"}
-            - {name: PINYON__CLUSTER, value: {{ .Release.Name | quote }}}
+            - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
+            - {name: PINYON__SEEDS, value: "{{ .Release.Name }}-members:7946"}
+            - {name: PINYON__CLUSTER_NAME, value: {{ .Release.Name | quote }}}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
             - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.handoffSeconds }}s}
             - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
-            {{- $own := list "name" "http" "peer-listen" "join" "cluster" "peer-secret-file" }}
+            {{- $own := list "name" "http" "peer-endpoint" "seeds" "cluster-name" "peer-secret-file" }}
             {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
             {{- fail "settings.groups would replace the groups of settings.config; set it to an empty text" }}
             {{- end }}
-            {{- range $flag, $value := .Values.settings }}
-            {{- if has $flag (concat $own (list "migration-timeout" "drain-timeout")) }}
-            {{- fail (printf "settings.%s is set by the chart; see values.yaml" $flag) }}
+            {{- range $key, $value := .Values.settings }}
+            {{- if has $key (concat $own (list "migration-timeout" "drain-timeout")) }}
+            {{- fail (printf "settings.%s is set by the chart; see values.yaml" $key) }}
             {{- end }}
             {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
             {{- if kindIs "bool" $value }}{{ $text = ternary "on" "off" $value }}{{ end }}
-            - {name: PINYON__{{ $flag | upper | replace "-" "_" }}, value: {{ quote $text }}}
+            - {name: PINYON__{{ $key | upper | replace "-" "_" }}, value: {{ quote $text }}}
             {{- end }}
           startupProbe:
             httpGet: {path: /healthz/live, {{ include "pinyon.health" . }}}

@@ -1,7 +1,6 @@
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>How clients know this node, and this node its clients.</summary>
-/// <param name="Certificate">The files of this node's certificate; null: connections are not encrypted.</param>
-/// <param name="TokensFile">The full name of the file with the tokens of clients; null: everyone may do everything.
-/// </param>
+/// <summary>The files for TLS and client authentication on the HTTP endpoints.</summary>
+/// <param name="Certificate">The node's TLS certificate, or null if connections are not encrypted.</param>
+/// <param name="TokensFile">The full path of the token file, or null if every client has all permissions.</param>
 internal sealed record HttpSecurity(HttpCertificateFiles? Certificate, string? TokensFile);

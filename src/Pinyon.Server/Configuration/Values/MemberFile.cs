@@ -1,28 +1,24 @@
 using System.Collections.Immutable;
 using System.Text;
+using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>Reads a list of members from a file.</summary>
+/// <summary>Reads a members file: <c>NAME=HOST:PORT</c> entries, separated by commas or newlines.</summary>
+/// <remarks>
+/// A <c>#</c> starts a comment. The last line must end with a newline, because otherwise a file that is still being
+/// written, and ends in <c>node3=10.0.0.3:79</c>, would look complete.
+/// </remarks>
 internal static class MemberFile
 {
-    // # the first rack
-    // node1=10.0.0.1:7946, node2=10.0.0.2:7946
-    // node3=10.0.0.3:7946   # new
-    //
-    // The last line ends like every other: without its end, node3=10.0.0.3:79 may be half of a line.
-
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>Reads the file as it is now, and reports everything that is wrong with it.</summary>
     public static Parsed<ImmutableArray<Member>> Read(string path) => Parse(SmallFile.Read(path), path);
 
-    /// <summary>Reads the content of a file.</summary>
-    /// <param name="content">The content, or why there is none.</param>
-    /// <param name="path">The name of the file, for sentences about it.</param>
+    /// <summary>Parses the result of reading a members file. <paramref name="path"/> is used only in errors.</summary>
     public static Parsed<ImmutableArray<Member>> Parse(Parsed<byte[]> content, string path)
     {
-        if (!content.IsGood) return Bad($"names {path}, which {content.Problems[0]}");
+        if (!content.IsValid) return Invalid($"names {path}, which {content.Errors[0]}");
         try
         {
             using var reader = new StreamReader(new MemoryStream(content.Value), Utf8);
@@ -30,29 +26,23 @@ internal static class MemberFile
         }
         catch (DecoderFallbackException)
         {
-            return Bad($"names {path}, which is not UTF-8");
+            return Invalid($"names {path}, which is not UTF-8");
         }
     }
 
     private static Parsed<ImmutableArray<Member>> Parse(string text, string path)
     {
         string[] entries = [.. text.Split('\n')
-            .SelectMany(line => line.Split('#')[0].Split(','))
-            .Select(entry => entry.Trim())
+            .SelectMany(line => line.Split('#')[0].Split(',', StringSplitOptions.TrimEntries))
             .Where(entry => entry.Length > 0)];
-        if (entries.Length == 0) return Bad($"names {path}, in which there is no member");
+        if (entries.Length == 0) return Invalid($"names {path}, in which there is no member");
 
         Parsed<ImmutableArray<Member>> parsed = StaticList.Parse(string.Join(',', entries));
-        List<string> problems = [.. parsed.Problems.Select(problem => $"{problem}, in {path}")];
-        if (!text.EndsWith('\n'))
-        {
-            problems.Add(
-                $"names {path}, whose last line has no end: it may be half of a line, so end it with a newline");
-        }
-
-        return parsed with { Problems = [.. problems] };
+        List<string> errors = [.. parsed.Errors.Select(error => $"{error}, in {path}")];
+        if (!text.EndsWith('\n')) errors.Add($"names {path}, whose last line may be incomplete; end it with a newline");
+        return parsed with { Errors = [.. errors] };
     }
 
-    private static Parsed<ImmutableArray<Member>> Bad(string problem) =>
-        Parsed<ImmutableArray<Member>>.Bad(problem);
+    private static Parsed<ImmutableArray<Member>> Invalid(string error) =>
+        Parsed<ImmutableArray<Member>>.Invalid(error);
 }

@@ -1,6 +1,6 @@
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>The dialects that can answer at <c>/</c>; <c>POST /</c> means something else in each.</summary>
+/// <summary>The compatibility APIs that can be served at <c>/</c>. They differ in <c>POST /</c>.</summary>
 internal enum RootApi
 {
     Sdcs,

@@ -1,66 +1,69 @@
 using System.Security;
 using Microsoft.Win32.SafeHandles;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Loaders;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>Reads a file that an option names: whole, of at most 1 MB, and without ever waiting for it.</summary>
+/// <summary>Reads a configuration file of at most 1 MB into memory, without ever blocking on it.</summary>
 /// <remarks>
-/// A name may stand for a pipe or a device, also later, when a file is replaced: opening a pipe waits for its writer,
-/// and some devices never end. On Linux the file is therefore opened without waiting. Looking at the type of the file
-/// first would not do: it may be another file a moment later.
+/// The path may name a pipe, whose opening blocks until there is a writer, or a device that never ends. On Linux the
+/// file is therefore opened in non-blocking mode. Checking its type first would not be safe, because the file can be
+/// replaced between the check and the open.
 /// </remarks>
 internal static class SmallFile
 {
     private const int MaxBytes = 1 << 20;
-    private const int PieceBytes = 16 << 10;
+    private const int ChunkBytes = 16 << 10;
 
-    /// <summary>The content, or the end of a sentence that says why there is none: "does not exist".</summary>
+    /// <summary>Returns the content of a file, or an error such as "does not exist".</summary>
     public static Parsed<byte[]> Read(string path)
     {
         try
         {
-            if (Directory.Exists(path)) return Bad("cannot be read: it is a directory");
+            if (Directory.Exists(path)) return Invalid("cannot be read: it is a directory");
             using SafeFileHandle handle = Open(path);
             using var file = new FileStream(handle, FileAccess.Read, bufferSize: 0);
-            return file.CanSeek ? ReadAll(file) : Bad("cannot be read: it is no file, but a pipe or a device");
+            if (file.CanSeek) return ReadAll(file);
+            return Invalid("cannot be read: it is a pipe or a device, not a regular file");
         }
         catch (Exception exception) when (exception is FileNotFoundException or DirectoryNotFoundException)
         {
-            return Bad("does not exist");
+            return Invalid("does not exist");
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or SecurityException
             or NotSupportedException or ArgumentException)
         {
-            return Bad($"cannot be read: {exception.Message.TrimEnd('.')}");
+            return Invalid($"cannot be read: {exception.Message.TrimEnd('.')}");
         }
     }
 
-    /// <summary>The content.</summary>
-    /// <exception cref="InvalidDataException">There is none; the message says why.</exception>
+    /// <summary>Returns the content of a file.</summary>
+    /// <exception cref="InvalidDataException">The file cannot be read.</exception>
     public static byte[] Load(string path)
     {
         Parsed<byte[]> content = Read(path);
-        return content.IsGood ? content.Value : throw new InvalidDataException($"{path} {content.Problems[0]}");
+        return content.IsValid ? content.Value : throw new InvalidDataException($"{path} {content.Errors[0]}");
     }
 
     private static Parsed<byte[]> ReadAll(FileStream file)
     {
-        // By the piece: devices have no length, and a file may grow.
+        // Read in chunks, because devices have no length and a file may grow.
         using var content = new MemoryStream();
-        byte[] piece = new byte[PieceBytes];
+        byte[] chunk = new byte[ChunkBytes];
         int count;
-        while (content.Length <= MaxBytes && (count = file.Read(piece)) > 0) content.Write(piece, 0, count);
+        while (content.Length <= MaxBytes && (count = file.Read(chunk)) > 0) content.Write(chunk, 0, count);
         return content.Length <= MaxBytes
-            ? Parsed<byte[]>.Good(content.ToArray())
-            : Bad($"exceeds {Quantity.FormatSize(MaxBytes)}");
+            ? Parsed<byte[]>.Valid(content.ToArray())
+            : Invalid($"exceeds {Quantity.FormatSize(MaxBytes)}");
     }
 
     private static SafeFileHandle Open(string path)
     {
-        string full = Path.GetFullPath(path);   // refuses names with U+0000, which would end the name for the system
+        string full = Path.GetFullPath(path);   // rejects U+0000, which would truncate the path in the system call
         return OperatingSystem.IsLinux() ? LinuxFile.Open(full) : File.OpenHandle(full);
     }
 
-    private static Parsed<byte[]> Bad(string problem) => Parsed<byte[]>.Bad(problem);
+    private static Parsed<byte[]> Invalid(string error) => Parsed<byte[]>.Invalid(error);
 }

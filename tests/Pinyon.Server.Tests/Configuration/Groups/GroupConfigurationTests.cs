@@ -1,24 +1,28 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Groups;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;
 
 public sealed class GroupConfigurationTests
 {
     [Fact]
-    public void Words_EveryOptionThatNeedsNoCode_HasOne() =>
+    public void GroupOptionTable_EveryOptionThatNeedsNoCode_HasOne() =>
         typeof(GroupOptions).GetProperties().Select(option => option.Name)
-            .Except(GroupWords.All.Select(word => word.Option))
-            .ShouldBe([nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)]);
+            .Except(GroupOptionTable.All.Select(option => option.Key))
+            .ShouldBe([nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader)]);
 
     [Fact]
-    public void Words_DocumentedDefaults_AreTheRealOnes()
+    public void GroupOptionTable_DocumentedDefaults_AreTheRealOnes()
     {
-        var plain = new GroupSetting(new GroupOptions { Name = "a" });
-        foreach (GroupWord word in GroupWords.All.Where(word => word.Default is not null))
+        ConfiguredGroup plain = new Scene().OptionsOf("--groups", "a;eviction=midpoint-lru").Groups[0];
+        foreach ((string key, string? value, _) in GroupOptionTable.All.Where(option => option.Default is not null))
         {
-            word.Take(plain, word.Default!).Problems.ShouldBeEmpty();
-            word.Take(plain, word.Default!).Value.ShouldBe(plain, word.Name);
+            string policy = key is "Eviction" ? "" : ";eviction=midpoint-lru";
+            ConfiguredGroup group =
+                new Scene().OptionsOf("--groups", $"a{policy};{GroupList.GetOptionName(key)}={value}").Groups[0];
+
+            group.Options.ShouldBeEquivalentTo(key is "Eviction" ? new GroupOptions { Name = "a" } : plain.Options);
+            (group.CheckKey, group.MaxValueBytes).ShouldBe((plain.CheckKey, plain.MaxValueBytes));
         }
     }
 
@@ -28,13 +32,15 @@ public sealed class GroupConfigurationTests
     public void Read_GroupsAsObjects_AreTheSameAsTheList(string file, string frame, params string[] flags)
     {
         using Scene scene = new Scene().WithFile(file, frame.Replace("#", """
-            { "z:1": {"Ttl": "1m", "MaxEntries": 7, "near-cache": false, "near_cache_min_reads": 2.5, "TimeToIdle": null,}, // a comment
+            { "z:1": {"TimeToLive": "1m", "MaxEntries": 7, "enable-near-cache": false,
+                      "near_cache_min_reads_per_second": 2.5, "TimeToIdle": null,}, // a comment
               "a": {} }
             """, StringComparison.Ordinal));
         GroupOptions[] groups = [.. scene.OptionsOf(flags).Groups.Select(group => group.Options)];
 
+        const string List = "z:1;ttl=1m;max-entries=7;near-cache=off;near-cache-min-reads=2.5,a";
         groups.ShouldBeEquivalentTo(
-            GroupList.Parse("z:1;ttl=1m;max-entries=7;near-cache=off;near-cache-min-reads=2.5,a").Value.Select(group => group.Options).ToArray());
+            new Scene().OptionsOf("--groups", List).Groups.Select(group => group.Options).ToArray());
         (groups[0].MaxEntries, groups[0].NearCacheMinReadsPerSecond).ShouldBe((7, 2.5));
     }
 
@@ -43,24 +49,29 @@ public sealed class GroupConfigurationTests
     {
         using Scene scene = new Scene().WithFile("c.json", """
             {"Groups": {
-              "a": {"MaxEntrys": 1, "TimeToLive": "1s", "TimeToIdle": [1], "Replicas": 9, "MidpointOldTime": "1s"},
+              "a": {"MaxEntrys": 1, "Ttl": "1s", "TimeToIdle": [1], "ReplicaCount": 9, "MidpointOldTime": "1s"},
               "b": "file:.",
               "c": {"From": "postgres"}}}
             """);
-        string[] problems =
+        string[] errors =
         [
-            "'a') has no word MaxEntrys; did you mean max-entries?",
-            "'a') has no word TimeToLive; did you mean ttl?",
-            "'a') TimeToIdle takes one value, not several.",
-            "'a') replicas must be 0 to 3, and is 9.",
-            """'b') takes an object such as {"Ttl": "60s"}.""",
-            "'c') needs exactly one of connection, connection-file and connection-env.",
-            "'c') needs a query.",
-            "'a') midpoint-old-time needs eviction=midpoint-lru.",
+            "a:TimeToIdle in c.json takes a single value, not an object or an array.",
+            "a:MaxEntrys in c.json is not a setting; did you mean MaxEntries?",
+            "a:Ttl in c.json is not a setting; did you mean TimeToLive?",
+            "b in c.json takes nested keys, not a single value; the keys are From, Query, ",
+            "c in c.json needs exactly one of connection, connection-file and connection-env.",
+            "c in c.json needs a query.",
+            "a:MidpointOldTime in c.json needs eviction=midpoint-lru.",
+            "a:ReplicaCount in c.json must be from 0 to 3, not 9.",
         ];
 
-        scene.FaultsOf("--config", "c.json")
-            .ShouldBe(problems.Select(problem => $"--groups (Groups in c.json) (group {problem}"));
+        string[] actual = scene.ErrorsOf("--config", "c.json");
+
+        actual.Length.ShouldBe(errors.Length);
+        foreach ((string error, string expected) in actual.Zip(errors))
+        {
+            error.ShouldStartWith($"The key Groups:{expected}");
+        }
     }
 
     [Theory]
@@ -74,7 +85,7 @@ public sealed class GroupConfigurationTests
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionFile": "Password=secret"}}""")]
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionEnv": "Password=secret"}}""")]
     public void Read_MistakeNearAPassword_DoesNotRepeatIt(string groups) =>
-        new Scene().FaultsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
+        new Scene().ErrorsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
 
     [Fact]
     public void Read_SqlGroup_TakesItsDescriptorsFromClients()
@@ -85,7 +96,7 @@ public sealed class GroupConfigurationTests
         ServerOptions options = scene.OptionsOf("--groups", Groups);
 
         options.MaxConnections.ShouldBe(scene.OptionsOf().MaxConnections - (3 * 16));
-        options.Groups[0].ToString().ShouldNotContain("secret");
+        options.Groups[0].ToString()!.ShouldNotContain("secret");
     }
 
     [Fact]
@@ -103,18 +114,20 @@ public sealed class GroupConfigurationTests
 
     [Theory]
     [InlineData("--midpoint-old-time 2s", "--midpoint-old-time needs --eviction midpoint-lru.")]
-    [InlineData("--eviction midpoint-lru --midpoint-old-percent 96", "--midpoint-old-percent must be from 5 to 95, not 96.")]
-    [InlineData("--eviction x --midpoint-old-percent 9", "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
+    [InlineData("--eviction midpoint-lru --midpoint-old-percent 96",
+        "--midpoint-old-percent must be from 5 to 95, not 96.")]
+    [InlineData("--eviction x --midpoint-old-percent 9",
+        "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
     public void Read_WrongPolicy_IsOneSentence(string line, string sentence) =>
-        new Scene().FaultsOf(line.Split(' ')).ShouldBe([sentence]);
+        new Scene().ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
 
     [Fact]
     public void Read_CheckBesideANode_NeedsNeitherItsPortsNorItsMemory()
     {
         using var scene = new Scene { Probe = _ => "is taken" };
 
-        scene.FaultsOf("--memory", "6GB").Length.ShouldBe(3);
-        scene.FaultsOf("--memory", "6GB", "--check").ShouldBeEmpty();
-        scene.FaultsOf("--memory", "9GB", "--check").ShouldHaveSingleItem();
+        scene.ErrorsOf("--memory", "6GB").Length.ShouldBe(3);
+        scene.ErrorsOf("--memory", "6GB", "--check").ShouldBeEmpty();
+        scene.ErrorsOf("--memory", "9GB", "--check").ShouldHaveSingleItem();
     }
 }

@@ -10,42 +10,42 @@ namespace Pinyon.Server.Tests.Configuration.Values;
 public sealed class BindAddressProbeTests
 {
     [Fact]
-    public void FindProblem_SomebodyListensThere_SaysInUse()
+    public void FindBindError_SomebodyListensThere_SaysInUse()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
-        new BindAddress(IPAddress.Loopback, port).FindProblem()
+        new BindAddress(IPAddress.Loopback, port).FindBindError()
             .ShouldBe($"cannot listen at 127.0.0.1:{port}: the port is in use; choose another one");
     }
 
     [Fact]
-    public void FindProblem_WildcardOverAListener_SaysInUse()
+    public void FindBindError_WildcardOverAListener_SaysInUse()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
-        new BindAddress(IPAddress.Any, port).FindProblem()
+        new BindAddress(IPAddress.Any, port).FindBindError()
             .ShouldBe($"cannot listen at 0.0.0.0:{port}: the port is in use; choose another one");
     }
 
     [Fact]
-    public void FindProblem_WildcardOfIpv6OverAListenerOfIpv4_SaysInUse()
+    public void FindBindError_WildcardOfIpv6OverAListenerOfIpv4_SaysInUse()
     {
         if (!Socket.OSSupportsIPv6) return;
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
 
-        new BindAddress(IPAddress.IPv6Any, port).FindProblem()
+        new BindAddress(IPAddress.IPv6Any, port).FindBindError()
             .ShouldBe($"cannot listen at [::]:{port}: the port is in use; choose another one");
     }
 
     // The side that closes first keeps the connection in TIME_WAIT, which must not keep a node from restarting.
     [Fact]
-    public async Task FindProblem_PortOfAServerThatJustStopped_IsNone()
+    public async Task FindBindError_PortOfAServerThatJustStopped_IsNone()
     {
         var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -59,16 +59,17 @@ public sealed class BindAddressProbeTests
 
         listener.Dispose();
 
-        new BindAddress(endPoint.Address, endPoint.Port).FindProblem().ShouldBeNull();
+        new BindAddress(endPoint.Address, endPoint.Port).FindBindError().ShouldBeNull();
     }
 
     // 192.0.2.0/24 is kept for documentation (RFC 5737): no machine has an address in it.
     [Fact]
-    public void FindProblem_AddressOfNobody_SaysSo() =>
-        new BindAddress(IPAddress.Parse("192.0.2.1"), 7946).FindProblem()
+    public void FindBindError_AddressOfNobody_SaysSo() =>
+        new BindAddress(IPAddress.Parse("192.0.2.1"), 7946).FindBindError()
             .ShouldBe("cannot listen at 192.0.2.1:7946: 192.0.2.1 is not an address of this machine");
 
     // Port 0 lets the system choose, so it cannot be in use.
     [Fact]
-    public void FindProblem_FreePort_IsNone() => new BindAddress(IPAddress.Loopback, 0).FindProblem().ShouldBeNull();
+    public void FindBindError_FreePort_IsNone() =>
+        new BindAddress(IPAddress.Loopback, 0).FindBindError().ShouldBeNull();
 }

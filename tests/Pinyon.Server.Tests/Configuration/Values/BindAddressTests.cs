@@ -1,3 +1,5 @@
+using System.Net;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
@@ -12,9 +14,9 @@ public sealed class BindAddressTests
     [InlineData("[::1]:7946", "[::1]:7946")]
     [InlineData("[::]:7946", "[::]:7946")]
     [InlineData("[2001:DB8:0::1]:7946", "[2001:db8::1]:7946")]
-    public void TryParse_AddressAndPort_KeepsBoth(string text, string written)
+    public void Parse_AddressAndPort_KeepsBoth(string text, string written)
     {
-        BindAddress.TryParse(text, out BindAddress parsed).ShouldBeTrue();
+        BindAddress parsed = Parse(text);
 
         parsed.ToString().ShouldBe(written);
     }
@@ -36,7 +38,7 @@ public sealed class BindAddressTests
     [InlineData("[127.0.0.1]:80")]
     [InlineData("[localhost]:80")]
     [InlineData("[[::1]]:80")]
-    public void TryParse_AnythingElse_IsRefused(string text) => BindAddress.TryParse(text, out _).ShouldBeFalse();
+    public void Parse_AnythingElse_IsRefused(string text) => ValueParsers.Endpoint(text).IsValid.ShouldBeFalse();
 
     [Theory]
     [InlineData("127.0.0.1:1", "127.0.0.1:1", true)]
@@ -47,8 +49,8 @@ public sealed class BindAddressTests
     [InlineData("0.0.0.0:1", "0.0.0.0:2", false)]
     public void CollidesWith_TwoListeners_FollowsAddressAndPort(string one, string other, bool collide)
     {
-        BindAddress.TryParse(one, out BindAddress first).ShouldBeTrue();
-        BindAddress.TryParse(other, out BindAddress second).ShouldBeTrue();
+        BindAddress first = Parse(one);
+        BindAddress second = Parse(other);
 
         first.CollidesWith(second).ShouldBe(collide);
         second.CollidesWith(first).ShouldBe(collide);
@@ -60,8 +62,15 @@ public sealed class BindAddressTests
     [InlineData("[::]:7", "[::1]:7")]
     public void ToHostPort_Wildcard_BecomesTheLoopback(string text, string reachable)
     {
-        BindAddress.TryParse(text, out BindAddress parsed).ShouldBeTrue();
+        BindAddress parsed = Parse(text);
 
         parsed.ToHostPort().ToString().ShouldBe(reachable);
+    }
+
+    private static BindAddress Parse(string text)
+    {
+        Parsed<IPEndPoint> parsed = ValueParsers.Endpoint(text);
+        parsed.Errors.ShouldBeEmpty();
+        return new BindAddress(parsed.Value.Address, parsed.Value.Port);
     }
 }

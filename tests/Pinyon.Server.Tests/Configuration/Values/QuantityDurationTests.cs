@@ -1,4 +1,4 @@
-using Pinyon.Server.Configuration.Values;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 
@@ -11,6 +11,8 @@ public sealed class QuantityDurationTests
     [InlineData("3S", 3_000)]
     [InlineData("2m", 120_000)]
     [InlineData("1h", 3_600_000)]
+    [InlineData("00:01:00", 60_000)]
+    [InlineData("1.00:00:00.5", 86_400_500)]
     public void TryParseDuration_NumberAndUnit_GivesTheSpan(string text, int milliseconds)
     {
         Quantity.TryParseDuration(text, out TimeSpan parsed).ShouldBeTrue();
@@ -26,6 +28,7 @@ public sealed class QuantityDurationTests
     [InlineData("1.5s")]
     [InlineData("3 s")]
     [InlineData("3d")]
+    [InlineData("00:60:00")]
     [InlineData("2147483648ms")]
     [InlineData("2147483647h")]
     [InlineData("300000000h")]

@@ -1,4 +1,4 @@
-using Pinyon.Server.Configuration.Values;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
@@ -6,7 +7,7 @@ namespace Pinyon.Server.Tests.Configuration.Values;
 /// <summary>Whatever a name stands for: its content, or a sentence, and at once.</summary>
 public sealed class SmallFileTests : IDisposable
 {
-    private const string NoFile = "cannot be read: it is no file, but a pipe or a device";
+    private const string NoFile = "cannot be read: it is a pipe or a device, not a regular file";
 
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(20);
 
@@ -41,44 +42,44 @@ public sealed class SmallFileTests : IDisposable
     {
         await File.WriteAllBytesAsync(Path, new byte[(1 << 20) + 1], TestContext.Current.CancellationToken);
 
-        (await ReadAsync(Path)).Problems.ShouldBe(["exceeds 1MB"]);
+        (await ReadAsync(Path)).Errors.ShouldBe(["exceeds 1MB"]);
     }
 
     [Theory]
     [InlineData("")]
     [InlineData("/more")]
     public async Task Read_NothingThere_DoesNotExist(string more) =>
-        (await ReadAsync(Path + more)).Problems.ShouldBe(["does not exist"]);
+        (await ReadAsync(Path + more)).Errors.ShouldBe(["does not exist"]);
 
     [Fact]
     public async Task Read_BelowAFile_DoesNotExist()
     {
         await File.WriteAllTextAsync(Path, "", TestContext.Current.CancellationToken);
 
-        (await ReadAsync($"{Path}/more")).Problems.ShouldBe(["does not exist"]);
+        (await ReadAsync($"{Path}/more")).Errors.ShouldBe(["does not exist"]);
     }
 
     [Fact]
     public async Task Read_Directory_IsRefused() =>
-        (await ReadAsync(_directory.FullName)).Problems.ShouldBe(["cannot be read: it is a directory"]);
+        (await ReadAsync(_directory.FullName)).Errors.ShouldBe(["cannot be read: it is a directory"]);
 
     [Fact]
     public async Task Read_LinkToItself_IsRefused()
     {
         File.CreateSymbolicLink(Path, Path);
 
-        (await ReadAsync(Path)).Problems.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
+        (await ReadAsync(Path)).Errors.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
     }
 
     [Theory]
     [InlineData("a\0b")]
     [InlineData("")]
     public async Task Read_NameOfNoFile_IsRefused(string name) =>
-        (await ReadAsync(name)).Problems.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
+        (await ReadAsync(name)).Errors.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
 
     [Fact]
     public async Task Read_NameThatIsTooLong_IsRefused() =>
-        (await ReadAsync($"{Path}{new string('a', 300)}")).Problems.ShouldHaveSingleItem()
+        (await ReadAsync($"{Path}{new string('a', 300)}")).Errors.ShouldHaveSingleItem()
             .ShouldStartWith("cannot be read: ");
 
     [Fact]
@@ -86,7 +87,7 @@ public sealed class SmallFileTests : IDisposable
     {
         await OddFiles.MakePipeAsync(Path);
 
-        (await ReadAsync(Path)).Problems.ShouldBe([NoFile]);
+        (await ReadAsync(Path)).Errors.ShouldBe([NoFile]);
     }
 
     [Fact]
@@ -94,12 +95,12 @@ public sealed class SmallFileTests : IDisposable
     {
         using Socket socket = OddFiles.MakeSocket(Path);
 
-        (await ReadAsync(Path)).Problems.ShouldBe(["cannot be read: it is a socket or a device, not a file"]);
+        (await ReadAsync(Path)).Errors.ShouldBe(["cannot be read: it is a socket or a device, not a file"]);
     }
 
     [Fact]
     public async Task Read_DeviceThatNeverEnds_IsRefused() =>
-        (await ReadAsync("/dev/zero")).Problems.ShouldBe(["exceeds 1MB"]);
+        (await ReadAsync("/dev/zero")).Errors.ShouldBe(["exceeds 1MB"]);
 
     public void Dispose() => _directory.Delete(recursive: true);
 

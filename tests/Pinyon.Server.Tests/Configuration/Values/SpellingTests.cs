@@ -1,5 +1,5 @@
-using Pinyon.Server.Configuration.Table;
-using Pinyon.Server.Configuration.Values;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 
@@ -18,5 +18,5 @@ public sealed class SpellingTests
     [InlineData("-x", null)]
     [InlineData("--", null)]
     public void Nearest_Word_IsCloseOrNothing(string word, string? near) =>
-        Spelling.Nearest(word, Settings.All.Select(setting => setting.Flag), flag => flag).ShouldBe(near);
+        Spelling.FindNearest(word, Settings.All.Select(setting => setting.Flag), flag => flag).ShouldBe(near);
 }

@@ -8,11 +8,11 @@ public sealed class StaticListNameTests
     [InlineData("a")]
     [InlineData("node-1.rack_2.Example")]
     [InlineData("9527")]
-    public void TryParseName_LettersDigitsDotUnderscoreHyphen_IsAName(string text)
+    public void ParseName_LettersDigitsDotUnderscoreHyphen_IsAName(string text)
     {
-        StaticList.TryParseName(text, out string name).ShouldBeTrue();
+        StaticList.ParseName(text).Errors.ShouldBeEmpty();
 
-        name.ShouldBe(text);
+        StaticList.ParseName(text).Value.ShouldBe(text);
     }
 
     [Theory]
@@ -24,12 +24,12 @@ public sealed class StaticListNameTests
     [InlineData("a/b")]
     [InlineData("é")]
     [InlineData("a\n")]
-    public void TryParseName_AnyOtherCharacter_IsRefused(string text) =>
-        StaticList.TryParseName(text, out _).ShouldBeFalse();
+    public void ParseName_AnyOtherCharacter_IsRefused(string text) =>
+        StaticList.IsName(text).ShouldBeFalse();
 
     [Theory]
     [InlineData(255, true)]
     [InlineData(256, false)]
-    public void TryParseName_Length_EndsAt255(int length, bool fits) =>
-        StaticList.TryParseName(new string('n', length), out _).ShouldBe(fits);
+    public void ParseName_Length_EndsAt255(int length, bool fits) =>
+        StaticList.IsName(new string('n', length)).ShouldBe(fits);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
@@ -10,7 +11,7 @@ public sealed class StaticListTests
     {
         Parsed<ImmutableArray<Member>> parsed = StaticList.Parse("n2=host:2, n1=[::1]:1");
 
-        parsed.IsGood.ShouldBeTrue();
+        parsed.IsValid.ShouldBeTrue();
         parsed.Value.Select(member => member.ToString()).ShouldBe(["n2=host:2", "n1=[::1]:1"]);
     }
 
@@ -29,10 +30,10 @@ public sealed class StaticListTests
     [InlineData("n1=h:1,n1=h:1", "names two members 'n1'")]
     [InlineData("n1=h:1,n2=H:1", "puts 'n1' and 'n2' at one address, H:1")]
     public void Parse_OneMistake_IsTold(string text, string problem) =>
-        StaticList.Parse(text).Problems.ShouldBe([problem]);
+        StaticList.Parse(text).Errors.ShouldBe([problem]);
 
     [Fact]
-    public void Parse_ManyMistakes_TellsEach() => StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Problems.ShouldBe(
+    public void Parse_ManyMistakes_TellsEach() => StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Errors.ShouldBe(
     [
         "takes entries of the form NAME=HOST:PORT, not 'x'",
         "puts 'n1' and 'n2' at one address, h:1",

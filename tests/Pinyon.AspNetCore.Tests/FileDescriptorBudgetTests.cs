@@ -2,7 +2,7 @@ using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.AspNetCore.Tests;
 
-public sealed class DescriptorFitTests
+public sealed class FileDescriptorBudgetTests
 {
     [Theory]
     [InlineData("Max processes    7    7    processes\nMax open files            1024      4096      files\n", 1024)]
@@ -10,7 +10,7 @@ public sealed class DescriptorFitTests
     [InlineData("Max open files            9000000000 9000000000 files\n", int.MaxValue)]
     [InlineData("", int.MaxValue)]
     public void Parse_TableOfLinux_IsTheSoftLimit(string table, int limit) =>
-        DescriptorFit.Parse(table).ShouldBe(limit);
+        FileDescriptorBudget.Parse(table).ShouldBe(limit);
 
     [Theory]
     [InlineData(1 << 20)]
@@ -18,10 +18,10 @@ public sealed class DescriptorFitTests
     [InlineData(1_024)]
     public void ClientConnections_WithAllOthers_AreBelowTheLimit(int limit)
     {
-        int clients = DescriptorFit.ClientConnections(limit, loads: 100);
+        int clients = FileDescriptorBudget.GetClientConnections(limit, loaderFiles: 100);
 
         clients.ShouldBeGreaterThan(0);
-        (clients + 100 + (3 * DescriptorFit.PeerConnections(limit))).ShouldBeLessThan(limit - 400);
+        (clients + 100 + (3 * FileDescriptorBudget.GetPeerConnections(limit))).ShouldBeLessThan(limit - 400);
     }
 
     [Theory]
@@ -29,9 +29,9 @@ public sealed class DescriptorFitTests
     [InlineData(256)]
     public void Least_OfAnyLoads_LeavesAPlaceForAClient(int loads)
     {
-        int least = DescriptorFit.Least(loads);
+        int least = FileDescriptorBudget.GetMinLimit(loads);
 
-        Enumerable.Range(least, 100).ShouldAllBe(limit => DescriptorFit.ClientConnections(limit, loads) > 0);
-        DescriptorFit.ClientConnections(least - 5, loads).ShouldBeLessThan(1);
+        Enumerable.Range(least, 100).ShouldAllBe(limit => FileDescriptorBudget.GetClientConnections(limit, loads) > 0);
+        FileDescriptorBudget.GetClientConnections(least - 5, loads).ShouldBeLessThan(1);
     }
 }

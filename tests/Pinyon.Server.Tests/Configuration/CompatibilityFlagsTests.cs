@@ -2,7 +2,7 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration;
 
-public sealed class AliasesTests : IDisposable
+public sealed class CompatibilityFlagsTests : IDisposable
 {
     private readonly Scene _scene = new();
 
@@ -41,18 +41,17 @@ public sealed class AliasesTests : IDisposable
     [InlineData("-ip=pine", "--ip takes an IP address such as 127.0.0.1, not 'pine'.")]
     [InlineData("-ip=10.0.0.7 --insecure-peers off", "--peer-listen (from the flags of LRUcache) is 10.0.0.7:7980, ")]
     [InlineData("-ip=10.0.0.7 --peer-listen 10.0.0.7:1", "--peer-listen is 10.0.0.7:1, where non-members")]
-    [InlineData("--peer 10.0.0.7:1", "--peer-listen (given as --peer) is 10.0.0.7:1, where non-members")]
     [InlineData("--replicas 1", "--replicas counts the virtual nodes of the Python cache")]
-    [InlineData("--api-port 8080", "--http (default) and --api-port both take port 8080;")]
+    [InlineData("--api-port 8080", "--http (default) and --api-port both use port 8080;")]
     [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
     [InlineData("--basepath /", "--basepath takes a path of letters")]
     public void Flags_ThatCannotWork_AreOneSentence(string flags, string fault) =>
-        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").FaultsOf(flags.Split(' ')).ShouldHaveSingleItem()
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem()
             .ShouldStartWith(fault);
 
     [Fact]
     public void Springcache_WithoutItsVariable_AsksForIt() =>
-        _scene.FaultsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
+        _scene.ErrorsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
             .ShouldStartWith("please set env IP_ADDRESS");
 
     [Fact]
@@ -62,7 +61,7 @@ public sealed class AliasesTests : IDisposable
 
         ServerOptions options = _scene.OptionsOf("-port=9000");
 
-        (options.Http.Port, options.Name).ShouldBe((9000, "jay"));
+        (options.Http.Port, options.Node.Name).ShouldBe((9000, "jay"));
         _scene.OptionsOf("-regport=0").Http.Port.ShouldBe(1000);
         _scene.OptionsOf("-port=9000", "--http", "2000").Http.Port.ShouldBe(2000);
     }
@@ -70,13 +69,13 @@ public sealed class AliasesTests : IDisposable
     [Fact]
     public void Address_BeyondLoopbackWithASecret_IsNotOpenToStrangers() =>
         _scene.WithFile("secret", new string('a', 64)).OptionsOf("-ip=10.0.0.7", "--peer-secret-file", "secret")
-            .PeerSecurity.IsInsecure.ShouldBeFalse();
+            .Node.InsecurePeers.ShouldBeFalse();
 
     [Theory]
     [InlineData("--tokens", "tokens")]
     [InlineData("--http", "127.0.0.1:8080")]
     public void Address_BeyondLoopbackWhereClientsAreKeptOut_NeedsASecret(string flag, string value) =>
-        _scene.WithFile("tokens", _scene.Read("--new-token", "a:read").Text!).FaultsOf("-ip=10.0.0.7", flag, value)
+        _scene.WithFile("tokens", _scene.Read("--new-token", "a:read").Text!).ErrorsOf("-ip=10.0.0.7", flag, value)
             .ShouldHaveSingleItem().ShouldContain("give all members --peer-secret-file");
 
     [Fact]
@@ -86,21 +85,9 @@ public sealed class AliasesTests : IDisposable
 
     [Fact]
     public void Address_ThatStandsForAll_LeavesTheNodeTheNameOfItsMachine() =>
-        _scene.OptionsOf("--address", "0.0.0.0").Name.ShouldBe("host7-8080");
+        _scene.OptionsOf("--address", "0.0.0.0").Node.Name.ShouldBe("host7-8080");
 
     [Fact]
     public void Peer_WithTheOwnNameInDigits_IsNoPort() =>
         _scene.WithVariable("IP_ADDRESS", "::1").OptionsOf("--name", "1", "--peer", "1").Peer.Port.ShouldBe(8888);
-
-    [Theory]
-    [InlineData("7000")]
-    [InlineData("127.0.0.1:7000")]
-    public void Peer_WithAnAddress_StillWorksAndIsDeprecated(string address)
-    {
-        ServerOptions options = _scene.OptionsOf("--peer", address);
-
-        options.Peer.Port.ShouldBe(7000);
-        options.Warnings.ShouldBe(["--peer with an address is deprecated: its name is now --peer-listen."]);
-        _scene.WithVariable("PINYON__PEER", address).OptionsOf().Peer.Port.ShouldBe(7000);
-    }
 }

@@ -1,34 +1,35 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Tests.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration;
 
 /// <summary>The exact error messages: one sentence for each mistake, and all of them at once.</summary>
-public sealed class FaultSentenceTests
+public sealed class ErrorMessageTests
 {
     [Theory]
     [InlineData("--memroy 1GB", "--memroy is not a flag; did you mean --memory?")]
     [InlineData("--memroy=1GB", "--memroy is not a flag; did you mean --memory?")]
     [InlineData("-memory 1GB", "-memory is not a flag; did you mean --memory?")]
-    [InlineData("--consul a:1", "--consul is not a flag; --help lists them.")]
+    [InlineData("--consul a:1", "--consul is not a flag; --help-all lists them.")]
     [InlineData("9527", "'9527' belongs to no flag; a value follows its flag, as in --memory 256MB.")]
     [InlineData("@file", "'@file' belongs to no flag; a value follows its flag, as in --memory 256MB.")]
     [InlineData("-- --name n1", "--name follows a lone --, which ends the flags.")]
     [InlineData("--http", "--http needs a value: --http [ADDR:]PORT.")]
     [InlineData("--http --name n1", "--http needs a value: --http [ADDR:]PORT.")]
-    [InlineData("--memory 1GB --memory 2GB", "--memory is given twice.")]
-    [InlineData("--memory 1GB --memory --memory=1GB", "--memory is given 3 times.")]
+    [InlineData("--memory 1GB --memory 2GB", "--memory is given more than once.")]
+    [InlineData("--memory 1GB --memory --memory=1GB", "--memory is given more than once.")]
     [InlineData("--memory 12XB", "--memory takes a size such as 64KB, 256MB or 1GB, not '12XB'.")]
     [InlineData("--memory 15MB", "--memory must be 16MB or more, not 15MB.")]
-    [InlineData("--memory 5GB", "--memory is 5GB, more than the 4GB that this machine or container has left.")]
-    [InlineData("--http 99999", "--http takes " + BindAddress.Form + ", not '99999'.")]
-    [InlineData("--peer-listen nohost:1", "--peer-listen takes " + BindAddress.Form + ", not 'nohost:1'.")]
+    [InlineData("--memory 5GB", "--memory is 5GB, more than the 4GB available on this machine or container.")]
+    [InlineData("--http 99999", "--http takes " + ValueParsers.EndpointForm + ", not '99999'.")]
+    [InlineData("--peer-listen nohost:1", "--peer-listen takes " + ValueParsers.EndpointForm + ", not 'nohost:1'.")]
     [InlineData("--http 1 --peer-listen 0.0.0.0:1 --advertise a:1 --insecure-peers",
-        "--http and --peer-listen both take port 1; give each its own.")]
-    [InlineData("--peer-listen 8080", "--http (default) and --peer-listen both take port 8080; give each its own.")]
+        "--http and --peer-listen both use port 1; give each its own.")]
+    [InlineData("--peer-listen 8080", "--http (default) and --peer-listen both use port 8080; give each its own.")]
     [InlineData(
         "--request-timeout 3",
-        "--request-timeout takes a time with its unit, such as 500ms, 3s or 2m, not '3'.")]
+        "--request-timeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '3'.")]
     [InlineData("--max-connections many", "--max-connections takes a whole number, not 'many'.")]
     [InlineData("--log-format xml", "--log-format takes one of text, json, not 'xml'.")]
     [InlineData(
@@ -37,24 +38,25 @@ public sealed class FaultSentenceTests
     [InlineData("--name a/b", "--name takes " + StaticList.NameForm + ", not 'a/b'.")]
     [InlineData("--config=", "--config needs a value: --config FILE.")]
     [InlineData(
-        "--members-file a\0b", "--members-file takes the name of a file, which never contains U+0000.")]
+        "--members-file a\0b", "--members-file takes a file name, which cannot contain U+0000.")]
     [InlineData("--config /dev/zero", "--config names /dev/zero, which exceeds 1MB.")]
     [InlineData("--members-file /dev/zero", "--members-file names /dev/zero, which exceeds 1MB.")]
     [InlineData(
         "--max-in-flight 4GB",
-        "--max-in-flight is 4GB, which with --memory (half of the memory that is left) of 2GB is more than the 4GB "
-            + "that this machine or container has left.")]
+        "--max-in-flight is 4GB, which with --memory (half of the available memory) of 2GB is more than the "
+            + "4GB available on this machine or container.")]
     [InlineData(
         "--memory 3GB --max-in-flight 9223372036854775807B",
-        "--max-in-flight is 8388607.9TB, which with --memory of 3GB is more than the 4GB "
-            + "that this machine or container has left.")]
+        "--max-in-flight is 8388607.9TB, which with --memory of 3GB is more than the 4GB available on this "
+            + "machine or container.")]
     [InlineData(
         "--peer-listen 0.0.0.0:1 --advertise a:1",
-        "--peer-listen is 0.0.0.0:1, where non-members could read and write all entries; "
-            + "give all members --peer-secret-file, or allow it with --insecure-peers.")]
-    [InlineData("--dns pinyon", "--dns takes HOST:PORT, such as pinyon:7946, not 'pinyon'.")]
-    [InlineData("--dns a:1 --join localhost:1", "--join and --dns both say who the members are; give one of them.")]
-    [InlineData("--dns a:1 --weight 2", "--weight is unknown to the others by --dns.")]
+        "--peer-listen is 0.0.0.0:1, where non-members could read and write all entries; give all members "
+            + "--peer-secret-file, or allow it with --insecure-peers.")]
+    [InlineData("--dns pinyon", "--dns takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'pinyon'.")]
+    [InlineData("--dns a:1 --join localhost:1", "--join and --dns each select a membership provider; use one.")]
+    [InlineData("--dns a:1 --weight 2",
+        "--weight must be 1 unless members use gossip or etcd; no other provider publishes weights.")]
     [InlineData("--weight 101", "--weight must be from 0 to 100, not 101.")]
     [InlineData("--etcd ftp://a", "--etcd takes addresses such as http://10.0.0.5:2379, not 'ftp://a'.")]
     [InlineData("--etcd a:1 --etcd-ca /dev/zero", "--etcd-ca names /dev/zero, which exceeds 1MB.")]
@@ -68,40 +70,40 @@ public sealed class FaultSentenceTests
     [InlineData("--peer-secret-file /dev/zero", "--peer-secret-file names /dev/zero, which exceeds 1MB.")]
     [InlineData(
         "--drain-timeout 300000000h",
-        "--drain-timeout takes a time with its unit, such as 500ms, 3s or 2m, not '300000000h'.")]
+        "--drain-timeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '300000000h'.")]
     public void Read_OneMistakeOnTheCommandLine_IsOneSentence(string line, string sentence)
     {
         using var scene = new Scene();
 
-        scene.FaultsOf(line.Split(' ')).ShouldBe([sentence]);
+        scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
 
     [Theory]
     [InlineData("--groups a,a", "--groups names the group 'a' twice.")]
     [InlineData(
         "--memory 16MB --groups big;share=300",
-        "--memory must be at least 19MB for these groups, and is 16MB.")]
+        "--memory must be at least 19MB for these groups, not 16MB.")]
     [InlineData(
         "--groups big;share=9999999999999999999999999999999999999999",
-        "--memory (half of the memory that is left) must be at least 8388608TB for these groups, and is 2GB.")]
-    [InlineData("--groups a;time-to-idle=0s", "--groups (group 'a') time-to-idle must be more than zero, and is 0s.")]
+        "--memory (half of the available memory) must be at least 8388608TB for these groups, not 2GB.")]
+    [InlineData("--groups a;time-to-idle=0s", "--groups (group 'a') time-to-idle must be greater than zero, not 0s.")]
     [InlineData(
         "--groups a=http://h/{key};ttl=90s;refresh-after=2m",
-        "--groups (group 'a') refresh-after must be above zero and below ttl, and is 2m.")]
-    [InlineData("--groups a;load-timeout=36h", "--groups (group 'a') load-timeout must be more than zero and at most "
-        + "a day, and is 36h.")]
+        "--groups (group 'a') refresh-after must be greater than zero and less than the time to live, not 2m.")]
+    [InlineData("--groups a;load-timeout=36h",
+        "--groups (group 'a') load-timeout must be greater than zero and at most 24h, not 36h.")]
     public void Read_GroupsThatBreakARuleOfTheLibrary_AreOneSentenceAboutFlags(string line, string sentence)
     {
         using var scene = new Scene();
 
-        scene.FaultsOf(line.Split(' ')).ShouldBe([sentence]);
+        scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
 
     [Theory]
     [InlineData(
         "--static n1=a:1,n2=b:2",
-        "--static has no entry for this node: --name (the machine's host name) is 'host7', "
-            + "and the list names 'n1', 'n2'.")]
+        "--static has no entry for this node: --name (the machine's host name) is 'host7', and the list names "
+            + "'n1', 'n2'.")]
     [InlineData(
         "--name n3 --static n1=a:1,n2=b:2",
         "--static has no entry for this node: --name is 'n3', and the list names 'n1', 'n2'.")]
@@ -117,39 +119,39 @@ public sealed class FaultSentenceTests
         "--static puts 'n1' and 'n2' at one address, H.example.:1.")]
     [InlineData(
         "--http [::ffff:127.0.0.1]:1 --peer-listen 1",
-        "--http and --peer-listen both take port 1; give each its own.")]
+        "--http and --peer-listen both use port 1; give each its own.")]
     [InlineData("--name n1 --static n1:a:1", "--static takes entries of the form NAME=HOST:PORT, not 'n1:a:1'.")]
     [InlineData(
         "--name n1 --static n1=a:1 --advertise a:2",
-        "--advertise is a:2, but --static puts this node, 'n1', at a:1; the two have to agree.")]
+        "--advertise is a:2, but --static puts this node, 'n1', at a:1; the two must agree.")]
     [InlineData(
         "--advertise 0.0.0.0:7946",
-        "--advertise is 0.0.0.0:7946, an address that no other member can connect to; "
-            + "name the host at which they reach this node.")]
+        "--advertise is 0.0.0.0:7946, an address that no other member can connect to; use an address that "
+            + "they can reach.")]
     [InlineData(
         "--peer-listen 0.0.0.0:1 --insecure-peers",
-        "--peer-listen is 0.0.0.0:1, an address that no other member can connect to; "
-            + "name the host at which they reach this node with --advertise.")]
+        "--peer-listen is 0.0.0.0:1, an address that no other member can connect to; set --advertise to the "
+            + "address at which other members reach this node.")]
     [InlineData(
         "--join 127.0.0.1:1,10.0.0.2:7946",
-        "--peer-listen (default) is 127.0.0.1:7946, which only this machine can connect to, but other members are at "
-            + "10.0.0.2:7946; name the host at which they reach this node with --advertise.")]
+        "--peer-listen (default) is 127.0.0.1:7946, which only this machine can connect to, but other members "
+            + "are at 10.0.0.2:7946; set --advertise to the address at which other members reach this node.")]
     [InlineData(
         "--join 10.0.0.2:7946 --advertise localhost:7946",
         "--advertise is localhost:7946, which only this machine can connect to, but other members are at "
-            + "10.0.0.2:7946; name the host at which they reach this node.")]
-    [InlineData("--join a:1,b", "--join takes addresses of the form HOST:PORT, not 'b'.")]
+            + "10.0.0.2:7946; use an address that they can reach.")]
+    [InlineData("--join a:1,b", "--join takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'b'.")]
     [InlineData(
         "--name n1 --static n1=a:1 --join a:1",
-        "--join and --static both say who the members are; give one of them.")]
+        "--join and --static each select a membership provider; use one.")]
     [InlineData(
         "--advertise nowhere",
-        "--advertise takes HOST:PORT, such as cache1.example:7946 or [2001:db8::1]:7946, not 'nowhere'.")]
+        "--advertise takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'.")]
     public void Read_ClusterThatDoesNotFit_IsOneSentence(string line, string sentence)
     {
         using var scene = new Scene();
 
-        scene.FaultsOf(line.Split(' ')).ShouldBe([sentence]);
+        scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
 
     [Theory]
@@ -157,31 +159,34 @@ public sealed class FaultSentenceTests
     [InlineData("--peer-key b", "--peer-key needs --peer-cert and --peer-ca too.")]
     [InlineData(
         "--peer-secret-file a --peer-cert b --peer-key c --peer-ca d",
-        "--peer-secret-file and --peer-cert both say how members know each other; give one.")]
-    [InlineData("--peer-secret-file a", "--peer-secret-file cannot be used: {0}a: contains 0 secrets; expected one, "
-        + "or two during a rotation.")]
-    [InlineData("--peer-cert a --peer-key b --peer-ca c", "--peer-cert cannot be used: {0}a, {0}b, {0}c: The "
-        + "certificate contents do not contain a PEM with a CERTIFICATE label, or the content is malformed.")]
-    [InlineData("--http-cert a --http-key b", "--http-cert cannot be used: {0}a, {0}b: The "
-        + "certificate contents do not contain a PEM with a CERTIFICATE label, or the content is malformed.")]
+        "--peer-secret-file and --peer-cert both authenticate members; use one.")]
+    [InlineData("--peer-secret-file a",
+        "--peer-secret-file cannot be used: {0}a: contains 0 secrets; expected one, or two during a rotation.")]
+    [InlineData("--peer-cert a --peer-key b --peer-ca c",
+        "--peer-cert cannot be used: {0}a, {0}b, {0}c: The certificate contents do not contain "
+            + "a PEM with a CERTIFICATE label, or the content is malformed.")]
+    [InlineData("--http-cert a --http-key b",
+        "--http-cert cannot be used: {0}a, {0}b: The certificate contents do not contain "
+            + "a PEM with a CERTIFICATE label, or the content is malformed.")]
     public void Read_EmptyFilesOfIdentities_AreOneSentence(string line, string sentence)
     {
         using Scene scene = new Scene().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
 
-        scene.FaultsOf(line.Split(' ')).ShouldBe(
+        scene.ErrorsOf(line.Split(' ')).ShouldBe(
             [string.Format(null, sentence, scene.Directory + Path.DirectorySeparatorChar)]);
     }
 
     [Theory]
     [InlineData(
-        "PINYON__MEMORY",
+        "PINYON__MEMORY_BYTES",
         "x",
-        "--memory (environment variable PINYON__MEMORY) takes a size such as 64KB, 256MB or 1GB, not 'x'.")]
+        "--memory (environment variable PINYON__MEMORY_BYTES) takes a size such as 64KB, 256MB or 1GB, not 'x'.")]
     [InlineData(
         "PINYON__MEMROY",
         "1GB",
-        "The environment variable PINYON__MEMROY is not a setting; did you mean PINYON__MEMORY (--memory)?")]
-    [InlineData("PINYON__CONSUL", "x", "The environment variable PINYON__CONSUL is not a setting; --help lists them.")]
+        "The environment variable PINYON__MEMROY is not a setting; did you mean PINYON__MEMORY_BYTES (--memory)?")]
+    [InlineData("PINYON__CONSUL",
+        "x", "The environment variable PINYON__CONSUL is not a setting; --help-all lists them.")]
     [InlineData(
         "PINYON__CONFIG",
         "none.json",
@@ -190,7 +195,7 @@ public sealed class FaultSentenceTests
     {
         using Scene scene = new Scene().WithVariable(variable, value);
 
-        scene.FaultsOf().ShouldBe([sentence]);
+        scene.ErrorsOf().ShouldBe([sentence]);
     }
 
     [Fact]
@@ -198,36 +203,39 @@ public sealed class FaultSentenceTests
     {
         using Scene scene = new Scene().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
 
-        scene.FaultsOf().ShouldBe(
-            ["--max-body is given twice in the environment, the second time as PINYON__MAX_BODY."]);
+        scene.ErrorsOf().ShouldBe(
+            ["--max-body (environment variable PINYON__MAX_BODY) is given more than once."]);
     }
 
     [Theory]
-    [InlineData("""{"Memory": "x"}""", "--memory (Memory in c.json) takes a size such as 64KB, 256MB or 1GB, not 'x'.")]
-    [InlineData("""{"Memroy": "1GB"}""", "The key Memroy in c.json is not a setting; did you mean Memory (--memory)?")]
-    [InlineData("""{"Pinyon": {"Memory": "1GB"}}""", "The key Pinyon in c.json is not a setting; --help lists them.")]
+    [InlineData("""{"MemoryBytes": "x"}""",
+        "--memory (MemoryBytes in c.json) takes a size such as 64KB, 256MB or 1GB, not 'x'.")]
+    [InlineData("""{"Memroy": "1GB"}""",
+        "The key Memroy in c.json is not a setting; did you mean MemoryBytes (--memory)?")]
+    [InlineData("""{"Pinyon": {"MemoryBytes": "1GB"}}""",
+        "The key Pinyon in c.json is not a setting; --help-all lists them.")]
     [InlineData(
-        """{"Memory": {"Max": "1GB"}}""",
-        "--memory (Memory in c.json) takes one value or a list of values, not an object.")]
+        """{"MemoryBytes": {"Max": "1GB"}}""",
+        "--memory (MemoryBytes in c.json) takes a single value, not an object or an array.")]
     [InlineData(
         """{"MaxBody": "1MB", "max-body": "2MB"}""",
-        "--max-body is given twice in c.json, the second time as MaxBody.")]
+        "--max-body (max-body in c.json) is given more than once.")]
     [InlineData(
         """{"Config": "d.json"}""",
-        "--config (Config in c.json) is not allowed in a file: files do not name further files.")]
-    [InlineData("{\n\"Memory\" 1}", "--config names c.json, which is not JSON: the mistake is in line 2.")]
-    [InlineData("", "--config names c.json, which is not JSON: the mistake is in line 1.")]
+        "--config (Config in c.json) is not allowed in a file.")]
+    [InlineData("{\n\"Memory\" 1}", "--config names c.json, which is not valid JSON: the error is in line 2.")]
+    [InlineData("", "--config names c.json, which is not valid JSON: the error is in line 1.")]
     [InlineData(
         """{"Groups": "user\ud83d"}""",
-        """--config names c.json, which has an escape such as \ud83d that stands for half a character.""")]
+        """--config names c.json, which contains an unpaired surrogate escape such as \ud83d.""")]
     [InlineData(
         """{"MembersFile": "a\u0000b"}""",
-        "--members-file (MembersFile in c.json) takes the name of a file, which never contains U+0000.")]
+        "--members-file (MembersFile in c.json) takes a file name, which cannot contain U+0000.")]
     public void Read_MistakeInTheFile_NamesKeyAndFile(string content, string sentence)
     {
         using Scene scene = new Scene().WithFile("c.json", content);
 
-        scene.FaultsOf("--config", "c.json").ShouldBe([sentence]);
+        scene.ErrorsOf("--config", "c.json").ShouldBe([sentence]);
     }
 
     [Fact]
@@ -235,8 +243,8 @@ public sealed class FaultSentenceTests
     {
         using Scene scene = new Scene().WithFile("c.json", "[1]");
 
-        scene.FaultsOf("--config", "c.json").ShouldHaveSingleItem()
-            .ShouldStartWith("--config names c.json, which is not a JSON object of settings: ");
+        scene.ErrorsOf("--config", "c.json").ShouldHaveSingleItem()
+            .ShouldStartWith("--config names c.json, which is not a JSON object of settings.");
     }
 
     [Fact]
@@ -244,7 +252,7 @@ public sealed class FaultSentenceTests
     {
         using Scene scene = new Scene().WithFile("c.json", "{}");
 
-        scene.FaultsOf("--config", ".").ShouldHaveSingleItem()
+        scene.ErrorsOf("--config", ".").ShouldHaveSingleItem()
             .ShouldStartWith("--config names ., which cannot be read: ");
     }
 
@@ -257,10 +265,10 @@ public sealed class FaultSentenceTests
         string path = Path.Combine(scene.Directory, "pipe");
         await OddFiles.MakePipeAsync(path);
 
-        string[] faults = await Task.Run(() => scene.FaultsOf(flag, path), TestContext.Current.CancellationToken)
+        string[] faults = await Task.Run(() => scene.ErrorsOf(flag, path), TestContext.Current.CancellationToken)
             .WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
 
-        faults.ShouldBe([$"{flag} names {path}, which cannot be read: it is no file, but a pipe or a device."]);
+        faults.ShouldBe([$"{flag} names {path}, which cannot be read: it is a pipe or a device, not a regular file."]);
     }
 
     [Fact]
@@ -268,7 +276,7 @@ public sealed class FaultSentenceTests
     {
         using Scene scene = new Scene().WithFile("appsettings.json", "{");
 
-        scene.FaultsOf().ShouldBe(["The file appsettings.json is not JSON: the mistake is in line 1."]);
+        scene.ErrorsOf().ShouldBe(["The file appsettings.json is not valid JSON: the error is in line 1."]);
     }
 
     [Fact]
@@ -276,7 +284,7 @@ public sealed class FaultSentenceTests
     {
         using var scene = new Scene { HostName = "host seven" };
 
-        scene.FaultsOf().ShouldBe(
+        scene.ErrorsOf().ShouldBe(
             [$"--name (the machine's host name) takes {StaticList.NameForm}, not 'host seven'."]);
     }
 
@@ -285,7 +293,7 @@ public sealed class FaultSentenceTests
     {
         using var scene = new Scene { Probe = address => $"cannot listen at {address}: the port is in use" };
 
-        scene.FaultsOf("--peer-listen", "7947").ShouldBe(
+        scene.ErrorsOf("--peer-listen", "7947").ShouldBe(
         [
             "--http (default) cannot listen at 127.0.0.1:8080: the port is in use.",
             "--peer-listen cannot listen at 127.0.0.1:7947: the port is in use.",
@@ -296,9 +304,9 @@ public sealed class FaultSentenceTests
     public void Read_FlagWithoutValue_DoesNotFallBackToWeakerSources()
     {
         using var scene = new Scene { Probe = address => $"cannot listen at {address}" };
-        scene.WithVariable("PINYON__PEER_LISTEN", "nonsense");
+        scene.WithVariable("PINYON__PEER_ENDPOINT", "nonsense");
 
-        scene.FaultsOf("--peer-listen", "--http").ShouldBe(
+        scene.ErrorsOf("--peer-listen", "--http").ShouldBe(
             ["--http needs a value: --http [ADDR:]PORT.", "--peer-listen needs a value: --peer-listen [ADDR:]PORT."]);
     }
 
@@ -311,7 +319,7 @@ public sealed class FaultSentenceTests
             .WithVariable("PINYON__PEERS", "1");
         scene.Probe = address => $"cannot listen at {address}: the port is in use";
 
-        scene.FaultsOf(
+        scene.ErrorsOf(
             "--memory", "12XB", "--memroy", "1GB", "--static", "n1=a:1,n2=a:1", "--peer-listen",
             "--config", "none.json",
             "--http", "9527").ShouldBe(
@@ -323,8 +331,8 @@ public sealed class FaultSentenceTests
             "The key Drain in appsettings.json is not a setting; did you mean DrainTimeout (--drain-timeout)?",
             "--static puts 'n1' and 'n2' at one address, a:1.",
             "--memory takes a size such as 64KB, 256MB or 1GB, not '12XB'.",
-            "--log-level (environment variable PINYON__LOG_LEVEL) takes one of trace, debug, information, warning, "
-                + "error, critical, none, not 'loud'.",
+            "--log-level (environment variable PINYON__LOG_LEVEL) takes one of trace, debug, information, "
+                + "warning, error, critical, none, not 'loud'.",
             "--http cannot listen at 127.0.0.1:9527: the port is in use.",
         ]);
     }

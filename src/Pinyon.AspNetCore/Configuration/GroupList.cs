@@ -1,0 +1,80 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+
+namespace Pinyon.AspNetCore.Configuration;
+
+/// <summary>Expands the text forms of the <c>Groups</c> setting, which flags and variables use, to sections.</summary>
+/// <remarks>
+/// The text is a comma-separated list or a JSON object. These two are equivalent:
+/// <code>
+///   users=file:/srv/users;ttl=60s, sessions;time-to-idle=30m
+///   {"users": {"From": "file:/srv/users", "TimeToLive": "60s"}, "sessions": {"TimeToIdle": "30m"}}
+/// </code>
+/// In a list, write a comma or semicolon in a URL as %2C or %3B. An SQL query that contains one requires JSON.
+/// </remarks>
+internal static partial class GroupList
+{
+    public const string Form = "NAME or NAME=FROM, followed by any number of ;OPTION=VALUE";
+
+    private static readonly (string Name, string Key)[] ShortNames =
+    [
+        ("ttl", nameof(GroupOptions.TimeToLive)),
+        ("not-found-ttl", nameof(GroupOptions.NotFoundTimeToLive)),
+        ("jitter", nameof(GroupOptions.JitterRatio)),
+        ("share", nameof(GroupOptions.CapacityShare)),
+        ("replicas", nameof(GroupOptions.ReplicaCount)),
+        ("near-cache", nameof(GroupOptions.EnableNearCache)),
+        ("near-cache-min-reads", nameof(GroupOptions.NearCacheMinReadsPerSecond)),
+    ];
+
+    /// <summary>Returns the name of a key in a group list: its short name, or else the key in kebab case.</summary>
+    public static string GetOptionName(string key) =>
+        Array.Find(ShortNames, option => option.Key == key).Name ?? JsonNamingPolicy.KebabCaseLower.ConvertName(key);
+
+    /// <summary>Parses a group list or JSON object into one section per group.</summary>
+    /// <param name="text">The value of the setting.</param>
+    /// <param name="subject">Names the setting in error messages.</param>
+    public static Parsed<SettingNode[]> Parse(string text, string subject)
+    {
+        string GetSubject(params string[] path) =>
+            path is [var group, .. var keys] ? $"{subject} (group '{group}') {string.Join(':', keys)}".Trim() : subject;
+
+        if (text.TrimStart().StartsWith('{'))
+        {
+            Parsed<SettingNode> json = SettingNode.FromJson(text, GetSubject);
+            return new(json.IsValid ? [.. json.Value.Children] : [], json.Errors);
+        }
+
+        // Splitting a connection string at its semicolons would print parts of the password as unknown options.
+        if (ConnectionString().IsMatch(text))
+        {
+            return new([], ["cannot contain a connection string; use connection-file, connection-env or JSON"]);
+        }
+
+        var groups = ValueParsers.ListOf(text, entry =>
+        {
+            string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
+            string name = pairs[0][0];
+            if (name is "") return Parsed<SettingNode>.Invalid($"takes groups of the form {Form}, not {Redact(entry)}");
+
+            var group = new SettingNode(name, GetSubject(name)) { IsListEntry = true };
+            if (pairs[0] is [_, var origin]) group.Children.Add(new("from", GetSubject(name, "from"), origin));
+            foreach (string[] pair in pairs.Skip(1))
+            {
+                string? key = Array.Find(ShortNames, option => SettingNode.KeysEqual(option.Name, pair[0])).Key;
+                group.Children.Add(new(key ?? pair[0], GetSubject(name, pair[0]), pair.ElementAtOrDefault(1) ?? ""));
+            }
+
+            return Parsed<SettingNode>.Valid(group);
+        });
+        return new([.. groups.Value], groups.Errors);
+    }
+
+    /// <summary>Quotes text for an error message, and truncates it if it may contain credentials.</summary>
+    public static string Redact(string text) =>
+        text.AsSpan().ContainsAny('=', '@') ? $"'{text[..(text.AsSpan().IndexOfAny(":=@") + 1)]}...'" : $"'{text}'";
+
+    [GeneratedRegex(
+        @";\s*(?:connection|password|pwd)\s*=|(?:postgres|postgresql|mysql|mariadb)://", RegexOptions.IgnoreCase, 1000)]
+    private static partial Regex ConnectionString();
+}

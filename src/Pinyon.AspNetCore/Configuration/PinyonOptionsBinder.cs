@@ -1,0 +1,162 @@
+using Microsoft.Extensions.Configuration;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.Membership;
+using Pinyon.Peering;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
+
+namespace Pinyon.AspNetCore.Configuration;
+
+/// <summary>Binds settings to <see cref="PinyonOptions"/>, for applications and for the standalone server.</summary>
+/// <remarks>
+/// The key of each setting is the name of its property. The binder is handwritten so that it can report all errors,
+/// including misspelled keys, and works without reflection. Errors are added to
+/// <see cref="PinyonOptions.ConfigurationErrors"/>, and <see cref="PinyonOptionsValidator"/> reports them.
+/// </remarks>
+internal static class PinyonOptionsBinder
+{
+    /// <summary>The key of the section that contains one subsection per keyed node.</summary>
+    public const string CachesKey = "Caches";
+
+    /// <summary>Binds a section of an application's configuration.</summary>
+    public static void Bind(IConfiguration section, PinyonOptions options)
+    {
+        var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
+        Bind(reader, options, beforeGroup: null);
+        reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
+        reader.Find(CachesKey);   // a known key, although only the keyed nodes read it
+        reader.RejectUnknownKeys();
+    }
+
+    /// <summary>Binds the settings that applications and the server have in common.</summary>
+    /// <param name="reader">Reads the top-level section. The caller checks that section for unknown keys.</param>
+    /// <param name="options">Receives the values.</param>
+    /// <param name="beforeGroup">Called before each group is bound, to set defaults and read additional keys.</param>
+    public static void Bind(
+        SettingReader reader, PinyonOptions options, Action<SettingReader, GroupOptions>? beforeGroup)
+    {
+        reader.Bind(nameof(options.Name), AnyText, value => options.Name = value);
+        reader.Bind(nameof(options.ClusterName), AnyText, value => options.ClusterName = value);
+        reader.Bind(nameof(options.Weight), WholeNumber, value => options.Weight = value);
+        reader.Bind(nameof(options.PeerEndpoint), Endpoint, value => options.PeerEndpoint = value);
+        reader.Bind(nameof(options.AdvertisedEndpoint), Address, value => options.AdvertisedEndpoint = value);
+        reader.Bind(nameof(options.PeerSecretFile), FileName, value => options.PeerSecretFile = value);
+        reader.Bind(nameof(options.InsecurePeers), Switch, value => options.InsecurePeers = value);
+        reader.Bind(nameof(options.MemoryBytes), Size, value => options.MemoryBytes = value);
+        reader.Bind(nameof(options.MaxInFlightBytes), Size, value => options.MaxInFlightBytes = value);
+        reader.Bind(nameof(options.RequestTimeout), Duration, value => options.RequestTimeout = value);
+        reader.Bind(nameof(options.MigrationTimeout), Duration, value => options.MigrationTimeout = value);
+        reader.Bind(nameof(options.MigrationBytesPerSecond), Size, value => options.MigrationBytesPerSecond = value);
+        BindMembership(reader, options);
+        if (reader.GetSection(nameof(options.PeerCertificate)) is { } certificate)
+        {
+            var files = new PeerCertificateFiles("", "", "");
+            certificate.Bind(nameof(files.Certificate), FileName, path => files = files with { Certificate = path });
+            certificate.Bind(nameof(files.Key), FileName, path => files = files with { Key = path });
+            certificate.Bind(nameof(files.CaCertificate), FileName, path => files = files with { CaCertificate = path });
+            certificate.RejectUnknownKeys();
+            options.PeerCertificate = files;
+        }
+
+        foreach (IGrouping<string, SettingNode> sections in FindGroups(reader).GroupBy(section => section.Key))
+        {
+            var groupReader = new SettingReader([.. sections], options.ConfigurationErrors);
+            GroupOptions group = options.GetOrAddGroup(sections.Key);
+            beforeGroup?.Invoke(groupReader, group);
+            BindGroup(groupReader, group);
+            if (options.HybridCaches.TryGetValue(group.Name, out var cache)) BindHybridCache(groupReader, cache);
+            groupReader.RejectUnknownKeys();
+        }
+
+        Func<string, bool> earlier = options.HasConfigurationError;
+        options.HasConfigurationError = key => earlier(key) || reader.Find(key)?.HasErrors is true;
+    }
+
+    private static void BindMembership(SettingReader reader, PinyonOptions options)
+    {
+        reader.FlattenList(nameof(options.Members), isMap: true);
+        reader.Bind(
+            nameof(options.Members),
+            text => MemberList(text, Member.IsValidName, $"a name of 1 to {Member.MaxNameLength} characters"),
+            members => Replace(options.Members, members));
+        reader.FlattenList(nameof(options.Seeds));
+        reader.Bind(nameof(options.Seeds), text => ListOf(text, Address), seeds => Replace(options.Seeds, seeds));
+        reader.Bind(nameof(options.Dns), Address, value => options.Dns = value);
+
+        if (reader.GetSection(nameof(options.Etcd)) is not { } etcd) return;
+        if (options.Etcd is not null) options.Etcd.Read(etcd);
+        else reader.Reject(etcd.Section, "needs the package Pinyon.Etcd and a call to UseEtcd()");
+    }
+
+    /// <summary>
+    /// Returns the section of each group in each source, highest priority first. Sections are merged key by key, but a
+    /// group list in text form replaces the groups of all lower-priority sources.
+    /// </summary>
+    private static List<SettingNode> FindGroups(SettingReader reader)
+    {
+        List<SettingNode> all = [];
+        foreach (SettingNode node in reader.FindAll(nameof(PinyonOptions.Groups)).TakeWhile(node => !node.IsInvalid))
+        {
+            if (node is { Value: null, Children: [{ Key: "0", Value: not null }, ..] })
+            {
+                node.Value = string.Join(',', node.Children.Select(entry => entry.Value));
+            }
+
+            Parsed<SettingNode[]> groups =
+                node.Value is { } text ? GroupList.Parse(text, node.Subject) : new([.. node.Children], []);
+            foreach (string error in groups.Errors) reader.Reject(node, error);
+            foreach ((string name, _) in groups.Value.CountBy(group => group.Key).Where(count => count.Value > 1))
+            {
+                reader.Reject(node, $"names the group '{name}' twice");
+            }
+
+            all.AddRange(groups.Value);
+            if (node.Value is not null) break;
+        }
+
+        return all;
+    }
+
+    private static void BindGroup(SettingReader reader, GroupOptions group)
+    {
+        reader.Bind(nameof(group.TimeToLive), Duration, value => group.TimeToLive = value);
+        reader.Bind(nameof(group.TimeToIdle), Duration, value => group.TimeToIdle = value);
+        reader.Bind(nameof(group.JitterRatio), Number, value => group.JitterRatio = value);
+        reader.Bind(nameof(group.NotFoundTimeToLive), Duration, value => group.NotFoundTimeToLive = value);
+        reader.Bind(nameof(group.LoadTimeout), Duration, value => group.LoadTimeout = value);
+        reader.Bind(nameof(group.MaxConcurrentLoads), WholeNumber, value => group.MaxConcurrentLoads = value);
+        reader.Bind(nameof(group.RefreshAfter), Duration, value => group.RefreshAfter = value);
+        reader.Bind(nameof(group.StaleIfError), Duration, value => group.StaleIfError = value);
+        reader.Bind(nameof(group.CapacityShare), Number, value => group.CapacityShare = value);
+        reader.Bind(nameof(group.ReplicaCount), WholeNumber, value => group.ReplicaCount = value);
+        reader.Bind(nameof(group.WaitForReplicas), Switch, value => group.WaitForReplicas = value);
+        reader.Bind(nameof(group.EnableNearCache), Switch, value => group.EnableNearCache = value);
+        reader.Bind(nameof(group.NearCacheMinReadsPerSecond), Number, rate => group.NearCacheMinReadsPerSecond = rate);
+        reader.Bind(nameof(group.Eviction), EvictionPolicy, value => group.Eviction = value);
+        reader.Bind(nameof(group.MaxEntries), WholeNumber, value => group.MaxEntries = value);
+        reader.Bind(nameof(group.MidpointOldPercent), Percent, value => group.MidpointOldPercent = value);
+        reader.Bind(nameof(group.MidpointOldTime), Duration, value => group.MidpointOldTime = value);
+    }
+
+    private static void BindHybridCache(SettingReader reader, PinyonHybridCacheOptions cache)
+    {
+        reader.Bind(nameof(cache.MaximumKeyLength), WholeNumber, value => cache.MaximumKeyLength = value);
+        reader.Bind(nameof(cache.MaximumPayloadBytes), Size, value => cache.MaximumPayloadBytes = value);
+        reader.Bind(nameof(cache.MaximumLocalEntries), WholeNumber, value => cache.MaximumLocalEntries = value);
+        reader.Bind(nameof(cache.MaximumLocalBytes), Size, value => cache.MaximumLocalBytes = value);
+        reader.Bind(nameof(cache.MaximumFactoryTime), Duration, value => cache.MaximumFactoryTime = value);
+        reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
+        cache.DefaultEntryOptions = new PinyonEntryOptions
+        {
+            Expiration = ReadDuration(nameof(PinyonEntryOptions.Expiration)),
+            LocalCacheExpiration = ReadDuration(nameof(PinyonEntryOptions.LocalCacheExpiration)),
+        }.WithDefaults(cache.DefaultEntryOptions ?? new());
+
+        TimeSpan? ReadDuration(string key) => reader.TryRead(key, Duration, out TimeSpan value) ? value : null;
+    }
+
+    private static void Replace<T>(IList<T> list, IEnumerable<T> items)
+    {
+        list.Clear();
+        foreach (T item in items) list.Add(item);
+    }
+}

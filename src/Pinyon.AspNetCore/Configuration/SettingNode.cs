@@ -1,0 +1,130 @@
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+
+namespace Pinyon.AspNetCore.Configuration;
+
+/// <summary>One key in a tree of unparsed settings. Every configuration source is converted to such a tree.</summary>
+/// <remarks>
+/// Unlike <see cref="IConfiguration"/>, the tree records the source of each value, preserves the order of keys, and
+/// allows colons in the names of groups.
+/// </remarks>
+/// <param name="key">The key, as the user spelled it.</param>
+/// <param name="subject">Names the setting and its source at the start of an error message.</param>
+/// <param name="value">The text of the setting, or null for a section.</param>
+internal sealed class SettingNode(string key, string subject, string? value = null)
+{
+    public string Key => key;
+
+    /// <summary>Names the setting and its source in errors, such as <c>--memory (MemoryBytes in a.json)</c>.</summary>
+    public string Subject => subject;
+
+    public string? Value { get; set; } = value;
+
+    public List<SettingNode> Children { get; init; } = [];
+
+    /// <summary>
+    /// Whether an error was already reported for this setting. An invalid setting has no value, but still overrides
+    /// lower-priority sources, whose value the user did not intend to use.
+    /// </summary>
+    public bool IsInvalid { get; set; }
+
+    /// <summary>Whether the children are the options of a group list, which hints must spell in kebab case.</summary>
+    public bool IsListEntry { get; init; }
+
+    public bool IsSet => Value is not null || Children.Count > 0 || IsInvalid;
+
+    public bool HasErrors => IsInvalid || Children.Exists(child => child.HasErrors);
+
+    /// <summary>Whether the children come from several providers, and may spell the same key differently.</summary>
+    private bool IsMerged { get; init; }
+
+    /// <summary>Compares two keys, ignoring case, hyphens and underscores.</summary>
+    public static bool KeysEqual(string left, string right) => Normalize(left) == Normalize(right);
+
+    public static SettingNode FromConfiguration(IConfiguration configuration)
+    {
+        var section = configuration as IConfigurationSection;
+
+        // IConfiguration treats MEMORY_BYTES and MemoryBytes as different keys. The spelling with underscores is listed
+        // first and therefore wins, because it is typical of environment variables, which override files.
+        IEnumerable<IConfigurationSection> children = configuration.GetChildren()
+            .OrderByDescending(child => child.Key.Contains('_', StringComparison.Ordinal));
+        return new SettingNode(section?.Key ?? "", section?.Path ?? "", section?.Value is "" ? null : section?.Value)
+        {
+            Children = [.. children.Select(FromConfiguration)],
+            IsMerged = true,
+        };
+    }
+
+    /// <summary>Parses a JSON object into a tree. Comments and trailing commas are allowed.</summary>
+    /// <param name="json">The JSON text.</param>
+    /// <param name="getSubject">Returns the <see cref="Subject"/> for the path of a key.</param>
+    public static Parsed<SettingNode> FromJson(string json, Func<string[], string> getSubject)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(
+                json, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true });
+            return document.RootElement.ValueKind is JsonValueKind.Object
+                ? Parsed<SettingNode>.Valid(Convert([], document.RootElement))
+                : Parsed<SettingNode>.Invalid("is not a JSON object of settings");
+        }
+        catch (JsonException exception)
+        {
+            return Parsed<SettingNode>.Invalid($"is not valid JSON: the error is in line {exception.LineNumber + 1}");
+        }
+        catch (InvalidOperationException)
+        {
+            return Parsed<SettingNode>.Invalid("contains an unpaired surrogate escape such as \\ud83d");
+        }
+
+        SettingNode Convert(string[] path, JsonElement element)
+        {
+            var node = new SettingNode(path.LastOrDefault(""), getSubject(path));
+            if (element.ValueKind is JsonValueKind.Object)
+            {
+                node.Children.AddRange(
+                    element.EnumerateObject().Select(key => Convert([.. path, key.Name], key.Value)));
+            }
+            else if (element.ValueKind is JsonValueKind.Array)
+            {
+                node.Children.AddRange(element.EnumerateArray().Select((item, i) => Convert([.. path, $"{i}"], item)));
+            }
+            else if (element.ToString() is { Length: > 0 } text)
+            {
+                node.Value = text;
+            }
+
+            return node;
+        }
+    }
+
+    /// <summary>Returns the descendants that are set for a key path such as <c>Etcd:Endpoints</c>.</summary>
+    public IEnumerable<SettingNode> FindAll(string path)
+    {
+        string[] keys = path.Split(':', 2);
+        IEnumerable<SettingNode> matches = Children.Where(child => child.IsSet && KeysEqual(child.Key, keys[0]));
+        return keys.Length == 1 ? matches : matches.SelectMany(child => child.FindAll(keys[1]));
+    }
+
+    /// <summary>Returns an error for each child whose key is unknown or occurs more than once.</summary>
+    /// <param name="knownKeys">The valid keys.</param>
+    /// <param name="getHint">Returns the suggested fix for an unknown key.</param>
+    public IEnumerable<string> ValidateKeys(IEnumerable<string> knownKeys, Func<string, string> getHint)
+    {
+        foreach (IGrouping<string, SettingNode> nodes in Children.GroupBy(child => Normalize(child.Key)))
+        {
+            SettingNode last = nodes.Last();
+            if (!knownKeys.Any(known => KeysEqual(known, last.Key)))
+            {
+                yield return $"{last.Subject} is not a setting; {getHint(last.Key)}";
+            }
+            else if (!IsMerged && nodes.Count(node => node.IsSet) > 1)
+            {
+                yield return $"{last.Subject} is given more than once.";
+            }
+        }
+    }
+
+    private static string Normalize(string key) => string.Concat(key.Split('-', '_')).ToUpperInvariant();
+}

@@ -1,0 +1,85 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Pinyon.AspNetCore.Configuration;
+
+/// <summary>Reads and parses the settings of one configuration section, and collects all errors.</summary>
+/// <param name="sources">The section in each source, highest priority first. There is at least one.</param>
+/// <param name="errors">Receives one sentence per error.</param>
+internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<string> errors)
+{
+    private readonly List<string> _knownKeys = [];
+
+    /// <summary>The section in the source with the highest priority.</summary>
+    public SettingNode Section => sources[0];
+
+    /// <summary>Returns a setting from each source that sets it, and registers the key as known.</summary>
+    public List<SettingNode> FindAll(string key)
+    {
+        if (!_knownKeys.Contains(key)) _knownKeys.Add(key);
+        return [.. sources.SelectMany(source => source.FindAll(key))];
+    }
+
+    /// <summary>Returns a setting from the first source that sets it, or null. Overridden values are ignored.</summary>
+    public SettingNode? Find(string key) => FindAll(key).FirstOrDefault();
+
+    /// <summary>Returns a reader for a nested section, or null if no source has that section.</summary>
+    public SettingReader? GetSection(string key) => FindAll(key) is [_, ..] nodes ? new(nodes, errors) : null;
+
+    /// <summary>Parses a setting. Returns false if the setting is not set or is invalid.</summary>
+    public bool TryRead<T>(string key, Func<string, Parsed<T>> parse, [MaybeNullWhen(false)] out T value)
+    {
+        value = default;
+        if (Find(key) is not { IsInvalid: false } node) return false;
+
+        Parsed<T> parsed = node.Value is { } text
+            ? parse(text)
+            : Parsed<T>.Invalid("takes a single value, not an object or an array");
+        foreach (string error in parsed.Errors) Reject(node, error);
+        value = parsed.Value;
+        return parsed.IsValid;
+    }
+
+    /// <summary>Parses a setting, and passes the value to <paramref name="assign"/> if it is set and valid.</summary>
+    public void Bind<T>(string key, Func<string, Parsed<T>> parse, Action<T> assign)
+    {
+        if (TryRead(key, parse, out T? value)) assign(value);
+    }
+
+    /// <summary>
+    /// Converts a list setting to comma-separated text, so that all its notations share one parser. The array
+    /// <c>["a", "b"]</c> becomes <c>a,b</c>. If <paramref name="isMap"/> is true, <c>{"a": "x"}</c> becomes <c>a=x</c>.
+    /// </summary>
+    public void FlattenList(string key, bool isMap = false)
+    {
+        if (Find(key) is not { Value: null } node) return;
+        node.Value = string.Join(',', node.Children.Select(
+            item => isMap && item.Value?.Contains('=') is not true ? $"{item.Key}={item.Value}" : item.Value));
+    }
+
+    /// <summary>Reports an error about a setting, and marks the setting as invalid.</summary>
+    /// <param name="node">The setting.</param>
+    /// <param name="error">The rest of a sentence that begins with the setting's name.</param>
+    public void Reject(SettingNode node, string error)
+    {
+        node.IsInvalid = true;
+        errors.Add($"{node.Subject} {error}.");
+    }
+
+    /// <summary>Reports every key of the section that has not been read, with a hint at the intended key.</summary>
+    public void RejectUnknownKeys()
+    {
+        foreach (SettingNode source in sources)
+        {
+            string Spell(string key) => source.IsListEntry ? GroupList.GetOptionName(key) : key;
+            string keys = string.Join(", ", _knownKeys.Select(Spell));
+            if (source.Value is not null) Reject(source, $"takes nested keys, not a single value; the keys are {keys}");
+
+            errors.AddRange(source.ValidateKeys(_knownKeys, unknown =>
+            {
+                string? nearest = Spelling.FindNearest(unknown, _knownKeys, key => key)
+                    ?? Spelling.FindNearest(unknown, _knownKeys, GroupList.GetOptionName);
+                return nearest is null ? $"the settings are {keys}." : $"did you mean {Spell(nearest)}?";
+            }));
+        }
+    }
+}

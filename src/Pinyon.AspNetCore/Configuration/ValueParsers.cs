@@ -1,0 +1,140 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Net;
+using Pinyon.Membership;
+using Pinyon.Store.Eviction;
+using Pinyon.Text;
+
+namespace Pinyon.AspNetCore.Configuration;
+
+/// <summary>Parsers for the values of settings. Each error message describes the expected format.</summary>
+internal static class ValueParsers
+{
+    public const string EndpointForm =
+        "[ADDR:]PORT with an IP address and a port from 1 to 65535, such as 8080, 0.0.0.0:8080 or [::1]:8080";
+
+    public static Parsed<string> AnyText(string text) => Check(text, text.Length > 0, text, "a text");
+
+    public static Parsed<int> WholeNumber(string text) =>
+        Check(text, int.TryParse(text, NumberStyles.None, null, out int value), value, "a whole number");
+
+    public static Parsed<int> Percent(string text) =>
+        Check(text, int.TryParse(text.TrimEnd('%'), NumberStyles.None, null, out int value), value, "a percentage");
+
+    public static Parsed<double> Number(string text)
+    {
+        const NumberStyles Styles = NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
+        bool isValid = double.TryParse(text, Styles, CultureInfo.InvariantCulture, out double value);
+        return Check(text, isValid, value, "a number such as 0.5");
+    }
+
+    public static Parsed<long> Size(string text) =>
+        Check(text, Quantity.TryParseSize(text, out long bytes), bytes, Quantity.SizeForm);
+
+    public static Parsed<TimeSpan> Duration(string text) =>
+        Check(text, Quantity.TryParseDuration(text, out TimeSpan duration), duration, Quantity.DurationForm);
+
+    public static Parsed<bool> Switch(string text) => text.ToLowerInvariant() switch
+    {
+        "on" or "true" => Parsed<bool>.Valid(true),
+        var word => Check(text, word is "off" or "false", false, "on, off, true or false"),
+    };
+
+    public static Parsed<EvictionPolicyKind> EvictionPolicy(string text)
+    {
+        Parsed<string> name = OneOf(text, [.. EvictionPolicies.Names]);
+        bool isKnown = EvictionPolicies.TryParse(text.ToLowerInvariant(), out EvictionPolicyKind kind);
+        return new(isKnown ? kind : default, name.Errors);
+    }
+
+    /// <summary>Parses the name of an enum value, ignoring case. Numbers are rejected.</summary>
+    public static Parsed<T> EnumName<T>(string text)
+        where T : struct, Enum
+    {
+        Parsed<string> name = OneOf(text, [.. Enum.GetNames<T>().Select(each => each.ToLowerInvariant())]);
+        return new(name.IsValid ? Enum.Parse<T>(text, ignoreCase: true) : default, name.Errors);
+    }
+
+    public static Parsed<string> FileName(string text) => text.Contains('\0', StringComparison.Ordinal)
+        ? Parsed<string>.Invalid("takes a file name, which cannot contain U+0000")
+        : Check(text, text.Length > 0, text, "a file name");
+
+    public static Parsed<HostPort> Address(string text) => Check(
+        text, HostPort.TryParse(text, out HostPort value), value, "HOST:PORT, such as cache1:7946 or [::1]:7946");
+
+    /// <summary>Parses an endpoint to listen on, <c>[ADDR:]PORT</c>. A bare port means 127.0.0.1.</summary>
+    /// <remarks>Host names are rejected, because a name may resolve differently after a restart.</remarks>
+    public static Parsed<IPEndPoint> Endpoint(string text)
+    {
+        int colon = text.LastIndexOf(':');
+        IPAddress? address = colon < 0 ? IPAddress.Loopback : MemberAddresses.ParseIPAddress(text[..colon]);
+        bool hasPort = ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, null, out ushort port) && port > 0;
+        IPEndPoint? endpoint = hasPort && address is not null ? new IPEndPoint(address, port) : null;
+        return Check(text, endpoint is not null, endpoint!, EndpointForm);
+    }
+
+    /// <summary>Parses the URL of an HTTP or HTTPS server. The scheme defaults to <c>http://</c>.</summary>
+    public static Parsed<Uri> ServerUrl(string text)
+    {
+        string absolute = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
+        bool isValid = Uri.TryCreate(absolute, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https";
+        return Check(text, isValid, url!, "addresses such as http://10.0.0.5:2379");
+    }
+
+    /// <summary>Parses comma-separated <c>NAME=HOST:PORT</c> entries, and rejects conflicts between them.</summary>
+    /// <param name="text">The list.</param>
+    /// <param name="isName">Returns true for a valid member name.</param>
+    /// <param name="nameForm">Describes valid member names in error messages.</param>
+    public static Parsed<ImmutableArray<Member>> MemberList(string text, Func<string, bool> isName, string nameForm)
+    {
+        Parsed<ImmutableArray<Member>> members = ListOf(text, entry =>
+        {
+            if (entry.Split('=') is not [var name, var address] || !HostPort.TryParse(address, out _))
+            {
+                return Parsed<Member>.Invalid($"takes entries of the form NAME=HOST:PORT, not '{entry}'");
+            }
+
+            return isName(name)
+                ? Parsed<Member>.Valid(new Member(name, address))
+                : Parsed<Member>.Invalid($"takes for each member {nameForm}, not '{name}'");
+        });
+        return members with { Errors = members.Errors.AddRange(MemberAddresses.FindConflicts(members.Value)) };
+    }
+
+    /// <summary>Parses a comma-separated list, and collects the errors of all items.</summary>
+    public static Parsed<ImmutableArray<T>> ListOf<T>(string text, Func<string, Parsed<T>> parseItem)
+    {
+        Parsed<T>[] items = [.. text.Split(',', StringSplitOptions.TrimEntries).Select(parseItem)];
+        return new(
+            [.. items.Where(item => item.IsValid).Select(item => item.Value)],
+            [.. items.SelectMany(item => item.Errors)]);
+    }
+
+    /// <summary>Parses one of the given lower-case <paramref name="names"/>, ignoring case.</summary>
+    public static Parsed<string> OneOf(string text, params string[] names)
+    {
+        string name = text.ToLowerInvariant();
+        return Check(text, names.Contains(name), name, $"one of {string.Join(", ", names)}");
+    }
+
+    /// <summary>Parses a value, and checks it against optional bounds that have the same notation.</summary>
+    public static Parsed<T> InRange<T>(string text, Func<string, Parsed<T>> parse, string? min, string? max)
+    {
+        Parsed<T> parsed = parse(text);
+        if (!parsed.IsValid || min is null) return parsed;
+        bool isTooLow = Comparer<T>.Default.Compare(parsed.Value, parse(min).Value) < 0;
+        bool isTooHigh = max is not null && Comparer<T>.Default.Compare(parsed.Value, parse(max).Value) > 0;
+        string range = max is null ? $"{min} or more" : $"from {min} to {max}";
+        return isTooLow || isTooHigh ? Parsed<T>.Invalid($"must be {range}, not {text}") : parsed;
+    }
+
+    /// <summary>
+    /// Returns <paramref name="value"/> if <paramref name="isValid"/> is true. Otherwise returns an error that quotes
+    /// <paramref name="text"/> and describes the expected <paramref name="form"/>.
+    /// </summary>
+    public static Parsed<T> Check<T>(string text, bool isValid, T value, string form)
+    {
+        if (isValid) return Parsed<T>.Valid(value);
+        return Parsed<T>.Invalid(text.Length == 0 ? $"takes {form}, but is empty" : $"takes {form}, not '{text}'");
+    }
+}

@@ -1,0 +1,70 @@
+using Pinyon.AspNetCore.Configuration;
+
+namespace Pinyon.Server.Configuration;
+
+/// <summary>Splits the command line into flags and their unparsed values.</summary>
+internal static class CommandLine
+{
+    public const string Help = "--help";
+    public const string HelpAll = "--help-all";
+    public const string Version = "--version";
+    public const string Health = "--health";
+    public const string NewToken = "--new-token";
+
+    private static readonly string[] Flags =
+        [.. Settings.All.Select(setting => setting.Flag), Help, HelpAll, Version, Health, NewToken];
+
+    /// <summary>The flags of the imitated caches. Those are Go programs, which accept one hyphen or two.</summary>
+    private static readonly string[] GoFlags = [.. Settings.OfOtherCaches.Select(row => row.Flag), "--name", "--etcd"];
+
+    /// <summary>Returns the value, or null, of each occurrence of each flag.</summary>
+    /// <param name="arguments">The command line. A flag's value follows an equals sign or is the next argument.</param>
+    /// <param name="errors">Receives an error for each unknown flag and each stray value.</param>
+    public static ILookup<string, string?> Parse(IReadOnlyList<string> arguments, List<string> errors)
+    {
+        List<(string Flag, string? Value)> given = [];
+        var remaining = new Queue<string>(arguments);
+        bool hasEnded = false;
+        while (remaining.TryDequeue(out string? argument))
+        {
+            hasEnded |= argument is "--";
+            if (argument is "--") continue;
+            if (!argument.StartsWith('-'))
+            {
+                errors.Add($"'{argument}' belongs to no flag; a value follows its flag, as in --memory 256MB.");
+                continue;
+            }
+
+            string[] parts = argument.Split('=', 2);
+            string flag = Normalize(parts[0]);
+            string? value = parts is [_, { Length: > 0 } attached] ? attached : null;
+            bool takesNext = parts.Length == 1 && flag is not (Help or HelpAll or Version or Health);
+            if (takesNext && remaining.TryPeek(out string? next) && !IsFlag(next)) value = remaining.Dequeue();
+
+            if (!Flags.Contains(flag))
+            {
+                string? nearest = Spelling.FindNearest(flag, Flags, name => name);
+                errors.Add($"{flag} is not a flag; {(nearest is null ? HelpText.Hint : $"did you mean {nearest}?")}");
+            }
+            else if (hasEnded)
+            {
+                errors.Add($"{flag} follows a lone --, which ends the flags.");
+            }
+            else
+            {
+                given.Add((flag, value));
+            }
+        }
+
+        return given.ToLookup(pair => pair.Flag, pair => pair.Value, StringComparer.Ordinal);
+    }
+
+    private static bool IsFlag(string argument) =>
+        Normalize(argument.Split('=')[0]).StartsWith("--", StringComparison.Ordinal);
+
+    private static string Normalize(string flag)
+    {
+        if (flag is "-h" or "-?") return Help;
+        return GoFlags.Contains($"-{flag}") ? $"-{flag}" : flag;
+    }
+}

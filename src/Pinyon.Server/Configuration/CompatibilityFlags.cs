@@ -1,0 +1,185 @@
+using System.Net;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Loaders;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
+
+namespace Pinyon.Server.Configuration;
+
+/// <summary>Translates the flags of the caches that Pinyon imitates into Pinyon's own settings.</summary>
+/// <remarks>
+/// Four of those caches have a <c>--port</c> flag, with three different meanings, so the other flags determine which
+/// cache is meant. The rest of the server sees only the translated settings.
+/// </remarks>
+internal sealed class CompatibilityFlags(
+    SettingSources settings, ConfigurationInput input, List<string> errors, List<string> warnings)
+{
+    /// <summary>The peer port is the HTTP port minus this offset, as in LRUcache.</summary>
+    private const int PeerPortOffset = 100;
+
+    private const int ApiPort = 9999;
+    private const string AddressVariable = "IP_ADDRESS";
+
+    private const string NoVirtualNodes = "--replicas counts the virtual nodes of the Python cache, and has no effect: "
+        + "every member's share of the keys is capped near the mean. To keep entries on more members, give a group "
+        + "replicas: --groups 'default;replicas=1'.";
+
+    private static readonly int[] GeecachePorts = [8001, 8002, 8003];
+
+    private readonly List<string> _implied = [];
+    private string _cache = "";
+
+    /// <summary>The member names from springcache's <c>--peer</c> flag.</summary>
+    public IReadOnlyList<string> ExpectedMembers { get; private set; } = [];
+
+    /// <summary>A log message that lists the implied settings, or null if no flag was translated.</summary>
+    public string? Translation =>
+        _implied.Count > 0 ? $"The flags of {_cache} stand for: {string.Join(' ', _implied)}" : null;
+
+    private bool HasMembershipProvider => settings.IsGiven("--join", "--dns", "--etcd", "--static", "--members-file");
+
+    public void Translate()
+    {
+        int? port = settings.TryRead("--port", WholeNumber, out int given) ? given : null;
+        bool hasOnlyPort = port is not null && !settings.IsGiven("--ip", "--regport", "--api", "--address");
+        bool hasGeecachePort = hasOnlyPort && GeecachePorts.Contains(given);
+        bool hasPortAndEtcd = hasOnlyPort && settings.IsGiven("--etcd");
+        if (settings.IsGiven("--peer") || hasPortAndEtcd) TranslateSpringcache(port ?? 8888);
+        else if (settings.IsGiven("--address")) TranslatePythonCache(port ?? 8080);
+        else if (settings.IsGiven("--api") || hasGeecachePort) TranslateGeecache(port ?? 8001);
+        else if (settings.IsGiven("--port", "--ip", "--regport")) TranslateLrucache(port ?? 8080);
+
+        if (!settings.TryRead("--replicas", WholeNumber, out _)) return;
+        (settings.IsGiven("--address") ? warnings : errors).Add(NoVirtualNodes);
+    }
+
+    private void TranslateLrucache(int port)
+    {
+        SelectCache("LRUcache");
+        IPAddress address = settings.Read("--ip", ParseIPAddress, IPAddress.Loopback);
+        ListenAt(address, port);
+        Imply("--root-api", "documents");
+        int seed = settings.Read("--regport", WholeNumber);
+        string subject = settings.Describe("--regport");
+        if (seed > PeerPortOffset) Imply("--join", $"{GetPeerEndpoint(address, seed).ToHostPort()}", "--regport");
+        else if (seed > 0) errors.Add($"{subject} must be 0 or above {PeerPortOffset}, not {seed}.");
+    }
+
+    private void TranslateGeecache(int port)
+    {
+        SelectCache("GeeCache", "--ip", "--regport");
+        ListenAt(IPAddress.Loopback, port);
+        Imply("--root-api", "documents");   // the node may be an LRUcache node that happens to use a GeeCache port
+        Imply("--demo", "on");
+        bool hasApi = settings.Read("--api", text => Switch(text switch { "1" => "on", "0" => "off", _ => text }));
+        if (hasApi) Imply("--api-port", $"{ApiPort}", "--api");
+        if (HasMembershipProvider) return;
+        Imply("--join", string.Join(',', GeecachePorts.Select(each => GetPeerEndpoint(IPAddress.Loopback, each))));
+    }
+
+    private void TranslatePythonCache(int port)
+    {
+        SelectCache("the Python cache", "--ip", "--regport", "--api");
+        ListenAt(settings.Read("--address", ParseIPAddress, IPAddress.Loopback), port);
+    }
+
+    /// <summary>Translates springcache's flags. The errors use the original's wording, which scripts match.</summary>
+    private void TranslateSpringcache(int port)
+    {
+        SelectCache("springcache", "--ip", "--regport", "--api", "--address");
+        settings.Reader.FlattenList("Peer");
+        ExpectedMembers = settings.Read("--peer", Parsed<string>.Valid, "")
+            .Split([',', ' '], StringSplitOptions.RemoveEmptyEntries);
+        if (!settings.IsGiven("--name")) errors.Add("--name is required.");
+        if (ExpectedMembers.Count == 0)
+        {
+            errors.Add("--peer is required.");
+        }
+        else if (settings.TryRead("--name", StaticList.ParseName, out string name) && !ExpectedMembers.Contains(name))
+        {
+            errors.Add($"--peers must contains {name}.");
+        }
+
+        string host = input.Environment.GetValueOrDefault(AddressVariable, "");
+        if (HostPort.TryParse($"{host}:{port}", out HostPort own) || HostPort.TryParse($"[{host}]:{port}", out own))
+        {
+            AdvertiseAt(own);
+        }
+        else
+        {
+            errors.Add($"please set env {AddressVariable} to the address at which the other members reach this node"
+                + (host.Length > 0 ? $", not '{host}'." : "."));
+        }
+
+        if (!HasMembershipProvider) Imply("--etcd", "127.0.0.1:2379");
+        Imply("--demo", "on");
+        Imply("--groups", $"{DemoScoresLoader.GroupName};share=9;ttl=30s");
+    }
+
+    /// <summary>
+    /// Advertises <paramref name="own"/> and listens on all interfaces, because the address may belong to the
+    /// container's host. A loopback address listens only on loopback.
+    /// </summary>
+    private void AdvertiseAt(HostPort own)
+    {
+        bool isLoopback = MemberAddresses.IsLoopback(own);
+        IPAddress wildcard = own.Host.Contains(':', StringComparison.Ordinal) ? IPAddress.IPv6Any : IPAddress.Any;
+        IPAddress listen = isLoopback ? ParseIPAddress(own.Host).Value ?? IPAddress.Loopback : wildcard;
+        Imply("--http", $"{new BindAddress(listen, ApiPort)}", "--peer");
+        if (!Imply("--peer-listen", $"{new BindAddress(listen, own.Port)}", "--port") || isLoopback) return;
+        Imply("--advertise", $"{own}");
+        AllowInsecurePeers();
+    }
+
+    /// <summary>Records which cache is imitated, and rejects the flags that belong only to other caches.</summary>
+    private void SelectCache(string cache, params string[] foreignFlags)
+    {
+        _cache = cache;
+        errors.AddRange(foreignFlags.Where(flag => settings.IsGiven(flag))
+            .Select(flag => $"{flag} is not a flag of {cache}; give the flags of one cache, and any of Pinyon's own."));
+    }
+
+    /// <summary>Sets the node's endpoints, and also its name, because these caches identify nodes by address.</summary>
+    private void ListenAt(IPAddress address, int port)
+    {
+        BindAddress peer = GetPeerEndpoint(address, port);
+        string host = peer.IsWildcard ? input.HostName : $"{address}".Replace(':', '_').Replace('%', '_');
+        Imply("--name", $"{host}-{port}");
+        Imply("--http", $"{new BindAddress(address, port)}", "--port", "--ip", "--address");
+        if (!Imply("--peer-listen", $"{peer}", "--port", "--ip", "--address")) return;
+
+        // If the machine has no unique address, advertise loopback, so that nodes on this machine can still join.
+        bool isAmbiguous =
+            peer.IsWildcard && OwnAddress.FindSingle(input.OwnAddresses(), address.AddressFamily) is null;
+        if (isAmbiguous && !HasMembershipProvider) Imply("--advertise", $"{peer.ToHostPort()}");
+        if (!IPAddress.IsLoopback(address)) AllowInsecurePeers();
+    }
+
+    /// <summary>
+    /// Implies <c>--insecure-peers</c>, but only if the node is open to every client anyway. Otherwise an attacker
+    /// could bypass the client tokens by joining as a member.
+    /// </summary>
+    private void AllowInsecurePeers()
+    {
+        if (settings.IsGiven("--peer-secret-file", "--peer-cert", "--tokens", "--http-cert")) return;
+        if (settings.TryRead("--http", Endpoint, out IPEndPoint http) && IPAddress.IsLoopback(http.Address)) return;
+        Imply("--insecure-peers", "on");
+    }
+
+    private bool Imply(string flag, string text, params string[] causes)
+    {
+        if (!settings.TryImply(flag, text, $"from the flags of {_cache}", causes)) return false;
+        string quoted = text.Contains(';', StringComparison.Ordinal) ? $"'{text}'" : text;
+        _implied.Add(Settings.Get(flag).IsSwitch ? flag : $"{flag} {quoted}");
+        return true;
+    }
+
+    private static BindAddress GetPeerEndpoint(IPAddress address, int httpPort) =>
+        new(address, httpPort - PeerPortOffset);
+
+    private static Parsed<IPAddress> ParseIPAddress(string text)
+    {
+        IPAddress? address = MemberAddresses.ParseIPAddress(text) ?? MemberAddresses.ParseIPAddress($"[{text}]");
+        return Check(text, address is not null, address!, "an IP address such as 127.0.0.1");
+    }
+}

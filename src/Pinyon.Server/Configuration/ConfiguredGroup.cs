@@ -1,0 +1,152 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Loaders;
+using Pinyon.Server.Loaders.Sql;
+using Pinyon.Store;
+using static Pinyon.AspNetCore.Configuration.GroupList;
+
+namespace Pinyon.Server.Configuration;
+
+/// <summary>A group from the server's configuration, and the origin from which it loads missing keys.</summary>
+/// <remarks>A password may be pasted into the wrong option, so errors never repeat text that may contain one.</remarks>
+internal sealed partial class ConfiguredGroup
+{
+    public const string OriginForm = $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
+
+    public const long DefaultMaxValueBytes = 16 << 20;
+
+    /// <summary>The default limit of concurrent loads from a database. PostgreSQL allows 100 connections.</summary>
+    public const int DefaultSqlLoads = 16;
+
+    private string _query = "";
+    private string _connection = "";
+
+    /// <summary>Reads the origin settings from a group's section. The shared binder reads the other keys.</summary>
+    public ConfiguredGroup(SettingReader reader, GroupOptions options)
+    {
+        Options = options;
+        Reader = reader;
+        bool isOriginValid = reader.TryRead("From", ReadOrigin, out _) || reader.Find("From") is null;
+        reader.Bind("Query", ParseQuery, query => _query = query);
+        reader.Bind("Connection", ParseConnection, text => _connection = text);
+        reader.Bind("ConnectionFile", ReadConnectionFile, text => _connection = text);
+        reader.Bind("ConnectionEnv", ReadConnectionVariable, text => _connection = text);
+        reader.Bind("CheckKey", ValueParsers.AnyText, key => CheckKey = key);
+        reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
+        if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
+        if (isOriginValid) ValidateDatabase();
+
+        // Some options are valid only with a loader. ServerGroups replaces this placeholder with the real loader.
+        if (reader.Find("From") is not null) options.Loader = (_, _, _) => new(LoadResult.NotFound);
+    }
+
+    public GroupOptions Options { get; }
+
+    /// <summary>Reads the group's configuration section; used to name the source of an invalid option.</summary>
+    public SettingReader Reader { get; }
+
+    /// <summary>The URL template if values are loaded over HTTP, or null.</summary>
+    public OriginUrlTemplate? Origin { get; private set; }
+
+    /// <summary>The directory if values are loaded from files, or null.</summary>
+    public string? Directory { get; private set; }
+
+    /// <summary>The kind of database if values are loaded with SQL, or null.</summary>
+    public DatabaseKind? Database { get; private set; }
+
+    public long MaxValueBytes { get; private set; } = DefaultMaxValueBytes;
+
+    /// <summary>The key that is loaded to test the origin.</summary>
+    public string CheckKey { get; private set; } = "0";
+
+    /// <summary>The maximum number of files and sockets that the group's loads have open at once.</summary>
+    public long MaxOpenFiles => (long)Options.MaxConcurrentLoads * this switch
+    {
+        { Database: not null } => SqlLoaderOptions.FileDescriptorsPerLoad,
+        { Origin: null, Directory: null } => 0,
+        _ => 1,
+    };
+
+    /// <summary>Returns the options for an SQL loader, or null if the origin is not a database.</summary>
+    public SqlLoaderOptions? GetSqlOptions() =>
+        Database is { } kind ? new SqlLoaderOptions(kind, _connection, _query, (int)MaxValueBytes, Options) : null;
+
+    /// <summary>Checks that a query has the parameter <c>@key</c>, and removes a trailing semicolon.</summary>
+    public static Parsed<string> ParseQuery(string text) =>
+        SqlTokens().Matches(text).Any(token => token.Value is "@key")
+            ? Parsed<string>.Valid(text.TrimEnd().TrimEnd(';'))
+            : Invalid("needs @key without quotes, as in SELECT v FROM t WHERE k = @key");
+
+    private Parsed<string> ReadOrigin(string text)
+    {
+        string[] parts = text.Split(':', 2);
+        switch (parts[0].ToLowerInvariant(), parts.ElementAtOrDefault(1))
+        {
+            case ("file", { } path):
+                if (!System.IO.Directory.Exists(path)) return Invalid($"names {text}, a directory that does not exist");
+                Directory = path;
+                break;
+            case ("sqlite", { Length: > 0 } path):
+                Database = DatabaseKind.Sqlite;
+                _connection = path;
+                break;
+            case ("postgres" or "postgresql", null):
+                Database = DatabaseKind.Postgres;
+                break;
+            case ("mysql" or "mariadb", null):
+                Database = DatabaseKind.MySql;
+                break;
+            default:
+                Origin = OriginUrlTemplate.TryParse(text);
+                if (Origin is null) return Invalid($"takes {OriginForm}, not {Redact(text)}");
+                break;
+        }
+
+        return Parsed<string>.Valid(text);
+    }
+
+    /// <summary>Checks that the origin, query and connection string fit together, without connecting.</summary>
+    private void ValidateDatabase()
+    {
+        string[] connectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
+        SettingNode[] connections = [.. connectionKeys.Select(Reader.Find).OfType<SettingNode>()];
+        SettingNode? query = Reader.Find("Query");
+        bool isServer = Database is DatabaseKind.Postgres or DatabaseKind.MySql;
+        if (isServer && connections.Length != 1)
+        {
+            Reader.Reject(Reader.Section, "needs exactly one of connection, connection-file and connection-env");
+        }
+
+        if (!isServer && connections.Length > 0) Reader.Reject(connections[0], "needs from=postgres or mysql");
+        if (Database is null && query is not null) Reader.Reject(query, "needs a database as the origin");
+        if (Database is not null && query is null) Reader.Reject(Reader.Section, "needs a query");
+        if (_connection.Length > 0 && GetSqlOptions()?.Validate() is { } error) Reader.Reject(Reader.Section, error);
+    }
+
+    private static Parsed<string> ParseConnection(string text) =>
+        string.IsNullOrWhiteSpace(text) ? Invalid("is empty") : Parsed<string>.Valid(text.Trim());
+
+    private static Parsed<string> ReadConnectionFile(string path)
+    {
+        Parsed<byte[]> file = SmallFile.Read(path);
+        return file.IsValid
+            ? ParseConnection(Encoding.UTF8.GetString(file.Value).TrimStart('\uFEFF'))
+            : Invalid($"names {Redact(path)}, which {file.Errors[0]}");
+    }
+
+    private static Parsed<string> ReadConnectionVariable(string name) =>
+        Environment.GetEnvironmentVariable(name) is { } text
+            ? ParseConnection(text)
+            : Invalid($"names {Redact(name)}, which is not in the environment");
+
+    private static Parsed<long> ParseMaxValueSize(string text) =>
+        ValueParsers.InRange(text, ValueParsers.Size, "1B", Text.Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+
+    private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
+
+    /// <summary>Matches <c>@key</c>, and also string literals and comments, so that a key in them is skipped.</summary>
+    [GeneratedRegex("""'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/|@key\b""", RegexOptions.Singleline, 1000)]
+    private static partial Regex SqlTokens();
+}

@@ -1,0 +1,183 @@
+using System.Text;
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration.Values;
+
+namespace Pinyon.Server.Configuration;
+
+/// <summary>Loads the server's configuration sources, and reads settings from them by flag.</summary>
+/// <remarks>
+/// In order of priority, the sources are the command line, the environment, the <c>--config</c> file, the section
+/// <c>Pinyon</c> of appsettings.json, and the defaults. An overridden value is not parsed, but its key must be known.
+/// </remarks>
+internal sealed class SettingSources
+{
+    private const string DefaultFile = "appsettings.json";
+
+    private readonly List<SettingNode> _explicit = [];
+    private readonly SettingNode _implied = new("", "");
+    private readonly SettingNode _defaults = new("", "");
+    private readonly List<string> _errors;
+
+    public SettingSources(ILookup<string, string?> flags, ConfigurationInput input, List<string> errors)
+    {
+        _errors = errors;
+        _explicit.Add(LoadFlags(flags));
+        _explicit.Add(LoadEnvironment(input.Environment));
+        Reader = new SettingReader([.. _explicit], errors);
+        if (TryRead("--config", ValueParsers.FileName, out string file))
+        {
+            LoadFile(Path.Combine(input.Directory, file), file, $"{Describe("--config")} names {file}, which", []);
+        }
+
+        string defaultPath = Path.Combine(input.Directory, DefaultFile);
+        if (File.Exists(defaultPath)) LoadFile(defaultPath, DefaultFile, $"The file {DefaultFile}", ["Pinyon"]);
+        foreach (Setting setting in Settings.All) SetDefault(setting.Flag, setting.Default, "default");
+        Reader = new SettingReader([.. _explicit, _implied, _defaults], errors);
+    }
+
+    /// <summary>Reads the settings of all sources by key.</summary>
+    public SettingReader Reader { get; }
+
+    /// <summary>Returns true if the user has set any of the flags in any source, even to an invalid value.</summary>
+    public bool IsGiven(params string[] flags) => _explicit.Exists(source => HasAny(source, flags));
+
+    /// <summary>Returns the node that holds a flag's effective value, or null if it has none.</summary>
+    public SettingNode? Find(string flag) => Reader.Find(Settings.Get(flag).Key);
+
+    /// <summary>Returns a flag and the source of its value, for the start of an error message.</summary>
+    public string Describe(string flag) => Find(flag)?.Subject ?? flag;
+
+    /// <summary>Parses a flag's value and checks its range. Returns false if it is not set or is invalid.</summary>
+    public bool TryRead<T>(string flag, Func<string, Parsed<T>> parse, out T value)
+    {
+        Setting setting = Settings.Get(flag);
+        return Reader.TryRead(
+            setting.Key, text => ValueParsers.InRange(text, parse, setting.Min, setting.Max), out value!);
+    }
+
+    /// <summary>Returns a flag's value, or <paramref name="fallback"/> if it is not set or is invalid.</summary>
+    public T Read<T>(string flag, Func<string, Parsed<T>> parse, T fallback) =>
+        TryRead(flag, parse, out T value) ? value : fallback;
+
+    /// <summary>Returns a flag's value, or the type's default if the flag is not set or is invalid.</summary>
+    public T? Read<T>(string flag, Func<string, Parsed<T>> parse) =>
+        TryRead(flag, parse, out T value) ? value : default;
+
+    /// <summary>Sets the default of a flag, unless <paramref name="text"/> is null or empty.</summary>
+    public void SetDefault(string flag, string? text, string origin)
+    {
+        if (!string.IsNullOrEmpty(text)) Add(_defaults, Settings.Get(flag).Key, $"{flag} ({origin})", text);
+    }
+
+    /// <summary>
+    /// Sets a flag to a value that the flags of another cache imply. The value has the priority of the first source
+    /// that sets one of the <paramref name="causes"/>, or else overrides only the default.
+    /// </summary>
+    /// <returns>False if a source with at least that priority sets the flag itself.</returns>
+    public bool TryImply(string flag, string text, string origin, string[] causes)
+    {
+        SettingNode source = _explicit.Find(source => HasAny(source, [flag, .. causes])) ?? _implied;
+        if (HasAny(source, [flag])) return false;
+        Add(source, Settings.Get(flag).Key, $"{flag} ({origin})", text);
+        return true;
+    }
+
+    private SettingNode LoadFlags(ILookup<string, string?> flags)
+    {
+        var source = new SettingNode("", "");
+        foreach (Setting setting in Settings.All.Where(setting => flags.Contains(setting.Flag)))
+        {
+            string?[] values = [.. flags[setting.Flag]];
+            SettingNode node = Add(source, setting.Key, setting.Flag, values[0] ?? (setting.IsSwitch ? "on" : null));
+            node.IsInvalid = values.Length > 1 || node.Value is null;
+            if (values.Length > 1) _errors.Add($"{setting.Flag} is given more than once.");
+            else if (node.Value is null) _errors.Add($"{setting.Flag} needs a value: {setting.Usage}.");
+        }
+
+        return source;
+    }
+
+    private SettingNode LoadEnvironment(IReadOnlyDictionary<string, string> environment)
+    {
+        var source = new SettingNode("", "");
+        foreach ((string variable, string text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        {
+            // An empty variable counts as not set, because Compose files pass unset variables on as empty ones.
+            if (text is "") continue;
+            if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase)) continue;
+            string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
+            string origin = $"environment variable {variable}";
+            Add(source, key, FindFlag(key) is { } flag ? $"{flag} ({origin})" : $"The {origin}", text);
+        }
+
+        ValidateKeys(source, setting => setting.Variable);
+        return source;
+    }
+
+    /// <summary>Loads a JSON file, and adds its settings as a source.</summary>
+    /// <param name="path">The full path of the file.</param>
+    /// <param name="name">The file's name in errors about its keys.</param>
+    /// <param name="subject">The start of an error message about the file as a whole.</param>
+    /// <param name="section">The path of the section to read; empty for the top level.</param>
+    private void LoadFile(string path, string name, string subject, string[] section)
+    {
+        Parsed<byte[]> content = SmallFile.Read(path);
+        Parsed<SettingNode> root =
+            content.IsValid ? SettingNode.FromJson(Decode(), GetSubject) : new(null!, content.Errors);
+        _errors.AddRange(root.Errors.Select(error => $"{subject} {error}."));
+        if (!root.IsValid) return;
+
+        foreach (SettingNode source in section is [var key] ? root.Value.FindAll(key) : [root.Value])
+        {
+            ValidateKeys(source, setting => setting.Key);
+            _errors.AddRange(source.FindAll("Config").Select(node => $"{node.Subject} is not allowed in a file."));
+            _explicit.Add(source);
+        }
+
+        string Decode()
+        {
+            using var reader = new StreamReader(new MemoryStream(content.Value), Encoding.UTF8);
+            return reader.ReadToEnd();
+        }
+
+        string GetSubject(string[] keys)
+        {
+            string key = string.Join(':', keys.Skip(section.Length));
+            return FindFlag(key) is { } flag ? $"{flag} ({key} in {name})" : $"The key {key} in {name}";
+        }
+    }
+
+    /// <summary>Reports unknown and duplicate top-level keys. The binder checks the keys of nested sections.</summary>
+    private void ValidateKeys(SettingNode source, Func<Setting, string> spell) =>
+        _errors.AddRange(source.ValidateKeys([.. Settings.All.Select(setting => setting.Key.Split(':')[0])], unknown =>
+        {
+            Setting? nearest = Spelling.FindNearest(unknown, Settings.All, setting => setting.Flag)
+                ?? Spelling.FindNearest(unknown, Settings.All, setting => setting.Key);
+            return nearest is null ? HelpText.Hint : $"did you mean {spell(nearest)} ({nearest.Flag})?";
+        }));
+
+    /// <summary>Adds a value at a key path such as <c>Etcd:Endpoints</c>, and creates missing sections.</summary>
+    private static SettingNode Add(SettingNode source, string path, string subject, string? value)
+    {
+        string[] keys = path.Split(':');
+        SettingNode parent = source;
+        foreach (string key in keys[..^1])
+        {
+            // The second level contains the names of groups, which are compared exactly.
+            bool isTopLevel = parent == source;
+            SettingNode? section = parent.Children.Find(child => child.Value is null
+                && (isTopLevel ? SettingNode.KeysEqual(child.Key, key) : child.Key == key));
+            if (section is null) parent.Children.Add(section = new SettingNode(key, subject));
+            parent = section;
+        }
+
+        parent.Children.Add(new SettingNode(keys[^1], subject, value));
+        return parent.Children[^1];
+    }
+
+    private static bool HasAny(SettingNode source, string[] flags) =>
+        Array.Exists(flags, flag => source.FindAll(Settings.Get(flag).Key).Any());
+
+    private static string? FindFlag(string key) =>
+        Settings.All.FirstOrDefault(setting => SettingNode.KeysEqual(setting.Key, key))?.Flag;
+}
