@@ -51,7 +51,8 @@ public static class PinyonBuilderMembershipExtensions
     /// The cluster must use gossip, and its members must have all cache groups that this application uses.
     /// </remarks>
     public static PinyonBuilder JoinAsLiteMember(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
-        ConfigureAddresses(builder, nameof(JoinAsLiteMember), seeds, AddSeed).Configure(static options => options.Weight = 0);
+        ConfigureAddresses(builder, nameof(JoinAsLiteMember), seeds, AddSeed)
+            .Configure(static options => options.Weight = 0);
 
     private static PinyonBuilder ConfigureAddresses(
         PinyonBuilder builder, string method, IEnumerable<string> addresses, Func<PinyonOptions, string, string?> add)

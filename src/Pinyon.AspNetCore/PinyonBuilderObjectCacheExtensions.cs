@@ -81,7 +81,8 @@ public static class PinyonBuilderObjectCacheExtensions
         string key = builder.Key is null ? name : $"{builder.Key}/{name}";
         builder.Services.TryAddSingleton<ValueCodecProvider>();
         builder.Services.TryAddKeyedSingleton(key, (services, _) =>
-            new TypedGroup<T>(GetGroup(services, builder, name), services.GetRequiredService<ValueCodecProvider>().GetCodec<T>()));
+            new TypedGroup<T>(
+                GetGroup(services, builder, name), services.GetRequiredService<ValueCodecProvider>().GetCodec<T>()));
         builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<TypedGroup<T>>(key));
         return builder.AddGroup(name, configure);
     }

@@ -32,7 +32,8 @@ public static class PinyonBuilderStoreExtensions
             options.ReplicaCount = 1;
         });
         builder.Services
-            .AddKeyedSingleton<IBufferDistributedCache>(builder.Key, (services, _) => groupReference.CreateDistributedCache(services))
+            .AddKeyedSingleton<IBufferDistributedCache>(
+                builder.Key, (services, _) => groupReference.CreateDistributedCache(services))
             .AddKeyedSingleton<IDistributedCache>(
                 builder.Key, static (services, key) => services.GetRequiredKeyedService<IBufferDistributedCache>(key));
         return builder;

@@ -116,10 +116,12 @@ public static class PinyonEndpointRouteBuilderExtensions
             services.GetTimeProvider(),
             context => DashboardAccess.SatisfiesPolicyAsync(context, removePolicy));
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireAccess(api.HandleStateAsync));
-        ui.MapMethods("api/key", [.. ReadMethods, HttpMethods.Delete], DashboardAccess.RequireAccess(api.HandleKeyAsync));
+        ui.MapMethods(
+            "api/key", [.. ReadMethods, HttpMethods.Delete], DashboardAccess.RequireAccess(api.HandleKeyAsync));
         foreach (string name in DashboardFiles.Names)
         {
-            ui.MapMethods(name, ReadMethods, DashboardAccess.RequireAccess(context => DashboardFiles.SendAsync(context, name)));
+            ui.MapMethods(
+                name, ReadMethods, DashboardAccess.RequireAccess(context => DashboardFiles.SendAsync(context, name)));
         }
 
         return ui;

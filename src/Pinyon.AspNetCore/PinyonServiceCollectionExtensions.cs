@@ -82,7 +82,8 @@ public static class PinyonServiceCollectionExtensions
         return AddPinyonCore(services, key, configure);
     }
 
-    private static PinyonBuilder AddPinyonCore(IServiceCollection services, string? key, Action<PinyonOptions> configure)
+    private static PinyonBuilder AddPinyonCore(
+        IServiceCollection services, string? key, Action<PinyonOptions> configure)
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(configure);
@@ -97,10 +98,12 @@ public static class PinyonServiceCollectionExtensions
         // node is disposed, and the transport after it.
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
-        services.TryAddKeyedSingleton(KeyedService.AnyKey, static (provider, name) => ResolveGroup(provider, (string)name!));
+        services.TryAddKeyedSingleton(
+            KeyedService.AnyKey, static (provider, name) => ResolveGroup(provider, (string)name!));
         services.AddSingleton(new NodeServiceKey(key));
         services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
-        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateServiceDiscovery(provider, (string?)name));
+        services.AddKeyedSingleton(
+            key, static (provider, name) => NodeFactory.CreateServiceDiscovery(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) =>
             NodeFactory.CreatePeeringOptions(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) =>

@@ -102,7 +102,8 @@ public static class PinyonAspireExtensions
     private static void AddServer(PinyonResource cluster, IResourceBuilder<ExecutableResource> server, string? groups)
     {
         cluster.Servers.Add(server
-            .WithArgs("--name", server.Resource.Name, "--cluster", GetClusterName(server.ApplicationBuilder, cluster.Name))
+            .WithArgs(
+                "--name", server.Resource.Name, "--cluster", GetClusterName(server.ApplicationBuilder, cluster.Name))
             .WithArgs(groups is null ? [] : new[] { "--groups", groups })
             .WithHttpEndpoint(env: "PINYON__HTTP")
             .WithEndpoint(name: PeerEndpointName, env: "PINYON__PEER_ENDPOINT")

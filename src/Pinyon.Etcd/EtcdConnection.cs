@@ -47,7 +47,8 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     }
 
     public Task RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken) =>
-        AwaitAndDisposeAsync(_leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = leaseId }, CreateCallOptions(cancellationToken)));
+        AwaitAndDisposeAsync(
+            _leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = leaseId }, CreateCallOptions(cancellationToken)));
 
     public Task PutAsync(ByteString key, ByteString value, long leaseId, CancellationToken cancellationToken) =>
         AwaitAndDisposeAsync(_keyValues.PutAsync(
@@ -59,7 +60,8 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
         ByteString prefix, CancellationToken cancellationToken)
     {
         var request = new RangeRequest { Key = prefix, RangeEnd = GetRangeEnd(prefix) };
-        RangeResponse response = await AwaitAndDisposeAsync(_keyValues.RangeAsync(request, CreateCallOptions(cancellationToken)));
+        RangeResponse response =
+            await AwaitAndDisposeAsync(_keyValues.RangeAsync(request, CreateCallOptions(cancellationToken)));
         return (response.Kvs, response.Header.Revision);
     }
 

@@ -47,7 +47,8 @@ internal sealed class EtcdConnectionFactory : IDisposable
     /// </summary>
     public EtcdConnection Connect()
     {
-        Uri endpoint = _options.Endpoints[(int)((uint)Interlocked.Increment(ref _lastEndpointIndex) % _options.Endpoints.Count)];
+        Uri endpoint =
+            _options.Endpoints[(int)((uint)Interlocked.Increment(ref _lastEndpointIndex) % _options.Endpoints.Count)];
         var handler = new SocketsHttpHandler
         {
             KeepAlivePingDelay = KeepAliveInterval,
@@ -97,7 +98,10 @@ internal sealed class EtcdConnectionFactory : IDisposable
     private SslClientAuthenticationOptions CreateTlsOptions()
     {
         (X509Certificate2Collection caCertificates, X509Certificate2? clientCertificate) = ReloadCredentials();
-        var options = new SslClientAuthenticationOptions { ClientCertificates = clientCertificate is null ? null : [clientCertificate] };
+        var options = new SslClientAuthenticationOptions
+        {
+            ClientCertificates = clientCertificate is null ? null : [clientCertificate],
+        };
         if (caCertificates.Count == 0) return options;
         options.CertificateChainPolicy = new X509ChainPolicy
         {

@@ -43,7 +43,10 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
             yield return $"'{text}' is not an address like http://10.0.0.5:2379.";
         }
 
-        if (Uris.Any() && CreateOptions(clusterName).Validate() is { } error) yield return error;
+        if (Uris.Any() && CreateOptions(clusterName).Validate() is { } error)
+        {
+            yield return error;
+        }
     }
 
     public IJoinableMembershipProvider CreateProvider(

@@ -175,7 +175,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
     /// The operation. It must reset the backoff only once it has fully succeeded, because an etcd server that is full
     /// or has no leader still serves some calls.
     /// </param>
-    private async Task RunWithRetriesAsync(string operationName, Func<EtcdConnection, Backoff, CancellationToken, Task> operation)
+    private async Task RunWithRetriesAsync(
+        string operationName, Func<EtcdConnection, Backoff, CancellationToken, Task> operation)
     {
         var backoff = new Backoff((int)_self.RunId);
         while (!_stopping.IsCancellationRequested)
@@ -188,7 +189,10 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
             catch (Exception exception)
             {
                 if (_stopping.IsCancellationRequested) return;
-                if (backoff.IsFirstFailure) EtcdLog.OperationFailed(_logger, operationName, etcd.Endpoint, EtcdConnection.Describe(exception));
+                if (backoff.IsFirstFailure)
+                {
+                    EtcdLog.OperationFailed(_logger, operationName, etcd.Endpoint, EtcdConnection.Describe(exception));
+                }
             }
 
             await DelayAsync(backoff.NextDelay());

@@ -36,7 +36,8 @@ internal sealed class MemberRegistrationCodec(string cluster)
                 State = state,
                 Zone = member.Zone,
                 Protocol = member.ProtocolVersion,
-                ClientEndpoints = member.ClientEndpoints.ToDictionary(endpoint => endpoint.Key, endpoint => endpoint.Value.ToString()),
+                ClientEndpoints = member.ClientEndpoints.ToDictionary(
+                    endpoint => endpoint.Key, endpoint => endpoint.Value.ToString()),
             },
             MemberRegistrationJsonContext.Default.MemberRegistration));
 
@@ -46,7 +47,8 @@ internal sealed class MemberRegistrationCodec(string cluster)
     {
         try
         {
-            return JsonSerializer.Deserialize(value.Span, MemberRegistrationJsonContext.Default.MemberRegistration) is { } entry
+            return JsonSerializer.Deserialize(value.Span, MemberRegistrationJsonContext.Default.MemberRegistration)
+                is { } entry
                 ? new Member(name, entry.Address, entry.Weight)
                 {
                     RunId = Convert.ToUInt64(entry.RunId, 16),
@@ -65,7 +67,9 @@ internal sealed class MemberRegistrationCodec(string cluster)
     }
 
     private static ImmutableSortedDictionary<string, HostPort> ParseClientEndpoints(MemberRegistration entry) =>
-        entry.ClientEndpoints.ToImmutableSortedDictionary(endpoint => endpoint.Key, endpoint => HostPort.TryParse(endpoint.Value, out HostPort address)
-            ? address
-            : throw new FormatException());
+        entry.ClientEndpoints.ToImmutableSortedDictionary(
+            endpoint => endpoint.Key,
+            endpoint => HostPort.TryParse(endpoint.Value, out HostPort address)
+                ? address
+                : throw new FormatException());
 }

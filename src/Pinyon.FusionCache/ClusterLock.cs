@@ -55,7 +55,8 @@ internal sealed class ClusterLock
         await _group.RemoveAsync(_key, _version);
     }
 
-    private static CacheValue CreateLockEntry(TimeSpan remaining) => new() { TimeToLive = remaining < LockTimeToLive ? remaining : LockTimeToLive };
+    private static CacheValue CreateLockEntry(TimeSpan remaining) =>
+        new() { TimeToLive = remaining < LockTimeToLive ? remaining : LockTimeToLive };
 
     private void OnRenewalTimer()
     {
@@ -71,7 +72,8 @@ internal sealed class ClusterLock
     {
         try
         {
-            SetResult result = await _group.TrySetAsync(_key, CreateLockEntry(remaining), WriteCondition.IfVersion(_version));
+            SetResult result =
+                await _group.TrySetAsync(_key, CreateLockEntry(remaining), WriteCondition.IfVersion(_version));
             if (result.IsStored) _version = result.Version;
             else StopRenewing();
         }

@@ -42,17 +42,21 @@ internal sealed class ClusterLocker(CacheGroup group, string prefix, TimeSpan ma
         object? lockObj, ILogger? logger, CancellationToken token) =>
         BlockingCall.Run(_ => ReleaseAsync(lockObj), maxLockTime, CancellationToken.None);
 
-    private static Task ReleaseAsync(object? acquired) => (acquired as ClusterLock)?.ReleaseAsync() ?? Task.CompletedTask;
+    private static Task ReleaseAsync(object? acquired) =>
+        (acquired as ClusterLock)?.ReleaseAsync() ?? Task.CompletedTask;
 
     private async Task<object?> AcquireAsync(string name, TimeSpan timeout, CancellationToken token)
     {
         token.ThrowIfCancellationRequested();
         CacheKey key = KeyNormalizer.ToKey(prefix + name);
         long startTimestamp = time.GetTimestamp();
-        for (TimeSpan interval = MinPollInterval; ; interval = 2 * interval < MaxPollInterval ? 2 * interval : MaxPollInterval)
+        for (TimeSpan interval = MinPollInterval; ;
+            interval = 2 * interval < MaxPollInterval ? 2 * interval : MaxPollInterval)
         {
             if (await ClusterLock.TryAcquireAsync(group, key, maxLockTime, time) is { } acquired) return acquired;
-            TimeSpan remaining = timeout == Timeout.InfiniteTimeSpan ? interval : timeout - time.GetElapsedTime(startTimestamp);
+            TimeSpan remaining = timeout == Timeout.InfiniteTimeSpan
+                ? interval
+                : timeout - time.GetElapsedTime(startTimestamp);
             if (remaining <= TimeSpan.Zero) return null;
             await Task.Delay(remaining < interval ? remaining + MinPollInterval : interval, time, token);
         }

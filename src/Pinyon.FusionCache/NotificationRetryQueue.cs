@@ -42,7 +42,11 @@ internal sealed class NotificationRetryQueue : IDisposable
     public NotificationRetryQueue(Func<BackplaneMessage, CancellationToken, Task> send, TimeProvider time)
     {
         _send = send;
-        _timer = time.CreateTimer(static queue => _ = ((NotificationRetryQueue)queue!).RetryPendingAsync(), this, RetryInterval, RetryInterval);
+        _timer = time.CreateTimer(
+            static queue => _ = ((NotificationRetryQueue)queue!).RetryPendingAsync(),
+            this,
+            RetryInterval,
+            RetryInterval);
     }
 
     public Task SendAsync(BackplaneMessage message, CancellationToken cancellationToken)
@@ -52,7 +56,8 @@ internal sealed class NotificationRetryQueue : IDisposable
         lock (_lock)
         {
             DropOlder(message);
-            bool shouldRetry = message.Action is BackplaneMessageAction.EntrySet && _bytes + EstimateBytes(message) <= MaxBytes;
+            bool shouldRetry =
+                message.Action is BackplaneMessageAction.EntrySet && _bytes + EstimateBytes(message) <= MaxBytes;
             if (shouldRetry && _pending.TryAdd(message.CacheKey!, message)) _bytes += EstimateBytes(message);
         }
 
@@ -67,7 +72,8 @@ internal sealed class NotificationRetryQueue : IDisposable
 
     public void Dispose() => _timer.Dispose();
 
-    private static int EstimateBytes(BackplaneMessage message) => OverheadBytesPerMessage + (sizeof(char) * message.CacheKey!.Length);
+    private static int EstimateBytes(BackplaneMessage message) =>
+        OverheadBytesPerMessage + (sizeof(char) * message.CacheKey!.Length);
 
     private async Task SendOnceAsync(BackplaneMessage message, CancellationToken cancellationToken)
     {

@@ -53,11 +53,18 @@ public static class PinyonFusionCacheBuilderExtensions
         // would leave a short window in which notifications are missed.
         builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
         return builder
-            .WithDistributedCache(services => groupReference.CreateDistributedCache(services, CreateKeyPrefix(builder.CacheName)))
+            .WithDistributedCache(
+                services => groupReference.CreateDistributedCache(services, CreateKeyPrefix(builder.CacheName)))
             .WithBackplane(services => new ClusterBackplane(
-                groupReference.GetNode(services).Channels, CreateKeyPrefix(group), groupReference.GetRequestTimeout(services), services.GetTimeProvider()))
+                groupReference.GetNode(services).Channels,
+                CreateKeyPrefix(group),
+                groupReference.GetRequestTimeout(services),
+                services.GetTimeProvider()))
             .WithDistributedLocker(services => new ClusterLocker(
-                groupReference.GetGroup(services), $"lock:{CreateKeyPrefix(builder.CacheName)}", lockTime, services.GetTimeProvider()));
+                groupReference.GetGroup(services),
+                $"lock:{CreateKeyPrefix(builder.CacheName)}",
+                lockTime,
+                services.GetTimeProvider()));
     }
 
     /// <summary>

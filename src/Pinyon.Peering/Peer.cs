@@ -62,7 +62,8 @@ internal sealed class Peer : IPeer
         _maxSmallRequestBytes = Math.Min(MaxSmallRequestBytes, options.MaxMessageBytes);
     }
 
-    private ClientConnection Connection => Volatile.Read(ref _connection) is { IsClosed: false } open ? open : Connect();
+    private ClientConnection Connection =>
+        Volatile.Read(ref _connection) is { IsClosed: false } open ? open : Connect();
 
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
         IsSmall(request.Items, _maxSmallRequestBytes)

@@ -47,13 +47,18 @@ internal static class PeerExceptionFactory
     /// <summary>Describes a connection error as a lowercase phrase that can be appended to an error message.</summary>
     public static string Describe(Exception exception)
     {
-        if (exception is SocketException { SocketErrorCode: SocketError.TryAgain }) return "the host name does not resolve";
+        if (exception is SocketException { SocketErrorCode: SocketError.TryAgain })
+        {
+            return "the host name does not resolve";
+        }
 
         // Use the standard text of the socket error code. The exception's own message may include the address, which
         // the surrounding message already contains.
         string description = exception is SocketException socket
             ? new SocketException((int)socket.SocketErrorCode).Message
             : exception.Message;
-        return description.Length > 1 && char.IsLower(description[1]) ? char.ToLowerInvariant(description[0]) + description[1..] : description;
+        return description.Length > 1 && char.IsLower(description[1])
+            ? char.ToLowerInvariant(description[0]) + description[1..]
+            : description;
     }
 }

@@ -35,7 +35,11 @@ internal sealed class PeerIdentity : IDisposable
         using FileStream file = File.OpenRead(path);
         using var content = new MemoryStream();
         byte[] buffer = new byte[16 << 10];
-        while (content.Length <= MaxFileBytes && file.Read(buffer) is > 0 and var count) content.Write(buffer, 0, count);
+        while (content.Length <= MaxFileBytes && file.Read(buffer) is > 0 and var count)
+        {
+            content.Write(buffer, 0, count);
+        }
+
         return content.Length <= MaxFileBytes
             ? content.ToArray()
             : throw new InvalidDataException($"{path} is longer than {MaxFileBytes} bytes");
@@ -102,7 +106,8 @@ internal sealed class PeerIdentity : IDisposable
             ApplicationProtocols = [PeerProtocols.PeerConnection, SslApplicationProtocol.Http2],
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.CreateChainPolicy(),
-            RemoteCertificateValidationCallback = (_, presented, chain, _) => ValidateRemoteCertificate(credentials, presented, chain, name: null),
+            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                ValidateRemoteCertificate(credentials, presented, chain, name: null),
         };
     }
 
@@ -122,7 +127,8 @@ internal sealed class PeerIdentity : IDisposable
             ApplicationProtocols = [protocol],
             AllowTlsResume = false,
             CertificateChainPolicy = credentials.CreateChainPolicy(),
-            RemoteCertificateValidationCallback = (_, presented, chain, _) => ValidateRemoteCertificate(credentials, presented, chain, name),
+            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                ValidateRemoteCertificate(credentials, presented, chain, name),
         };
     }
 
@@ -130,7 +136,8 @@ internal sealed class PeerIdentity : IDisposable
     /// <exception cref="AuthenticationException">
     /// The certificate does not belong to a member, or not to the member <paramref name="name"/>.
     /// </exception>
-    private static bool ValidateRemoteCertificate(PeerCredentials credentials, X509Certificate? presented, X509Chain? chain, string? name)
+    private static bool ValidateRemoteCertificate(
+        PeerCredentials credentials, X509Certificate? presented, X509Chain? chain, string? name)
     {
         if (presented is not X509Certificate2 certificate || chain is null)
         {

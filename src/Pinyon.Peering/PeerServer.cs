@@ -95,7 +95,8 @@ internal sealed class PeerServer : IAsyncDisposable
         _application = new PeerApplication(
             new BulkService(handler, DeferredReplies, budgets, options, loggers.CreateLogger<BulkService>()),
             loggers);
-        _kestrel = new KestrelServer(Options.Create(CreateKestrelOptions(endpoint)), new ListenerFactory(this), loggers);
+        _kestrel =
+            new KestrelServer(Options.Create(CreateKestrelOptions(endpoint)), new ListenerFactory(this), loggers);
         EndPoint = endpoint;
     }
 
@@ -230,7 +231,8 @@ internal sealed class PeerServer : IAsyncDisposable
     /// Returns whether a connection counts as a member's for the connection limit. With TLS, every established
     /// connection does; without TLS, the remote address must be a member's.
     /// </summary>
-    private bool IsMember(EndPoint? remoteEndPoint) => _options.Identity is not null || _memberAddresses.Contains(remoteEndPoint);
+    private bool IsMember(EndPoint? remoteEndPoint) =>
+        _options.Identity is not null || _memberAddresses.Contains(remoteEndPoint);
 
     /// <summary>
     /// Makes Kestrel accept its HTTP/2 connections from a <see cref="PeerListener"/> instead of opening its own socket.

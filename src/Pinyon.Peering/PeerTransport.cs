@@ -107,8 +107,15 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
-        Action<ClientConnection> startConnection = connection => new ClientConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
-        var peer = new Peer(member, _connectionOptions, startConnection, new BulkClient(member, _options, Budgets), observer, RemovePeer);
+        Action<ClientConnection> startConnection = connection =>
+            new ClientConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
+        var peer = new Peer(
+            member,
+            _connectionOptions,
+            startConnection,
+            new BulkClient(member, _options, Budgets),
+            observer,
+            RemovePeer);
         _peers[peer] = true;
         return peer;
     }

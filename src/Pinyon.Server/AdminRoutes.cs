@@ -28,8 +28,16 @@ internal sealed class AdminRoutes(
 
     public HttpRoute[] All =>
     [
-        new("healthz", new HealthApi(CreateHealthReport, access).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
-        new("statz", new StatisticsApi(CreateStatisticsReport).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+        new("healthz", new HealthApi(CreateHealthReport, access).HandleAsync)
+        {
+            IsReadOnly = true,
+            Access = RouteAccess.Anonymous,
+        },
+        new("statz", new StatisticsApi(CreateStatisticsReport).HandleAsync)
+        {
+            IsReadOnly = true,
+            Access = RouteAccess.Admin,
+        },
         new("explainz/", new ExplainApi(keyspaces).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
         new("leavez", new LeaveApi(access, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
         .. MonitoringRoutes.Create(node, access, services),

@@ -6,7 +6,8 @@ namespace Pinyon.Server;
 /// Logs a message once all expected members have joined the cluster. The message has springcache's exact wording,
 /// because scripts written for springcache wait for it.
 /// </summary>
-internal sealed partial class ExpectedMembersWatcher(PinyonNode node, ServerOptions options, ILogger<ExpectedMembersWatcher> logger)
+internal sealed partial class ExpectedMembersWatcher(
+    PinyonNode node, ServerOptions options, ILogger<ExpectedMembersWatcher> logger)
     : IServerTask
 {
     public async Task RunAsync(CancellationToken cancellationToken)

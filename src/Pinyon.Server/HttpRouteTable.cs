@@ -20,7 +20,8 @@ namespace Pinyon.Server;
 /// </remarks>
 internal sealed class HttpRouteTable
 {
-    private static readonly RequestError NotFoundOnApiPort = RequestError.NotFound("This port serves only /api?key={key}.");
+    private static readonly RequestError NotFoundOnApiPort =
+        RequestError.NotFound("This port serves only /api?key={key}.");
 
     public HttpRouteTable(
         CompatibilityApiOptions options,

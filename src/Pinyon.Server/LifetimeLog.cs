@@ -33,7 +33,9 @@ internal sealed partial class LifetimeLog(
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
-        BindAddress exposedAddress = IPAddress.IsLoopback(options.Http.Address) ? options.ApiPort ?? options.Http : options.Http;
+        BindAddress exposedAddress = IPAddress.IsLoopback(options.Http.Address)
+            ? options.ApiPort ?? options.Http
+            : options.Http;
         bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
         if (hasUnencryptedTokens && !IPAddress.IsLoopback(exposedAddress.Address))
         {

@@ -29,14 +29,18 @@ internal sealed partial class LoaderChecker(
             options.Groups.Select(group => CheckGroupAsync(group, groups, time, CancellationToken.None)));
         foreach (CheckResult checkResult in checkResults)
         {
-            await output.WriteLineAsync($"{(checkResult.Succeeded ? "ok" : "FAILED"),-8}{checkResult.Group}: {checkResult.Message}");
+            await output.WriteLineAsync(
+                $"{(checkResult.Succeeded ? "ok" : "FAILED"),-8}{checkResult.Group}: {checkResult.Message}");
         }
 
-        return Array.TrueForAll(checkResults, checkResult => checkResult.Succeeded) ? ExitCodes.Ok : ExitCodes.LoaderFailed;
+        return Array.TrueForAll(checkResults, checkResult => checkResult.Succeeded)
+            ? ExitCodes.Ok
+            : ExitCodes.LoaderFailed;
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => Task.WhenAll(
-        options.Groups.Where(group => group.Database is not null).Select(group => CheckAndLogAsync(group, stoppingToken)));
+        options.Groups.Where(group => group.Database is not null)
+            .Select(group => CheckAndLogAsync(group, stoppingToken)));
 
     private async Task CheckAndLogAsync(ConfiguredGroup group, CancellationToken stoppingToken)
     {
@@ -53,13 +57,17 @@ internal sealed partial class LoaderChecker(
         if (group.Loader is null) return new CheckResult(group.Name, Succeeded: true, "It has no loader.");
 
         LoadResult result = await LoadAsync(group, setting.CheckKey, time, cancellationToken);
-        return new CheckResult(group.Name, result.Status is LoadStatus.Found or LoadStatus.NotFound, result.Status switch
-        {
-            LoadStatus.Found => $"The key '{setting.CheckKey}' has {result.Bytes.Length} bytes.",
-            LoadStatus.NotFound => $"The origin is reachable, and has no key '{setting.CheckKey}'.",
-            LoadStatus.TimedOut => $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
-            _ => result.Message,
-        });
+        return new CheckResult(
+            group.Name,
+            result.Status is LoadStatus.Found or LoadStatus.NotFound,
+            result.Status switch
+            {
+                LoadStatus.Found => $"The key '{setting.CheckKey}' has {result.Bytes.Length} bytes.",
+                LoadStatus.NotFound => $"The origin is reachable, and has no key '{setting.CheckKey}'.",
+                LoadStatus.TimedOut =>
+                    $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
+                _ => result.Message,
+            });
     }
 
     private static async Task<LoadResult> LoadAsync(

@@ -109,7 +109,8 @@ internal static class ServerHost
         var apiFrontEnd = new HttpFrontEnd(logger, access, WithTracing(routeTable.ApiPortRoutes));
         return context => (IsAcceptedBy(apiPort, context.Connection) ? apiFrontEnd : mainFrontEnd).HandleAsync(context);
 
-        HttpRoute[] WithTracing(HttpRoute[] routes) => options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)];
+        HttpRoute[] WithTracing(HttpRoute[] routes) =>
+            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)];
 
         static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
             listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));

@@ -30,7 +30,11 @@ internal static class KeyHash
         if (length > 16)
         {
             ReadOnlySpan<byte> last = key[^16..];
-            for (; key.Length > 16; key = key[16..]) state = Fold(ReadUInt64(key) ^ Secret1, ReadUInt64(key[8..]) ^ state);
+            for (; key.Length > 16; key = key[16..])
+            {
+                state = Fold(ReadUInt64(key) ^ Secret1, ReadUInt64(key[8..]) ^ state);
+            }
+
             key = last;
         }
 

@@ -9,7 +9,8 @@ internal readonly ref struct ScannedEntry
     private readonly IScanValueSource _source;
     private readonly long _now;
 
-    internal ScannedEntry(IScanValueSource source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint consumerMask, long now)
+    internal ScannedEntry(
+        IScanValueSource source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint consumerMask, long now)
     {
         _source = source;
         _now = now;

@@ -114,7 +114,8 @@ internal sealed record StoreOptions
 
         if (WatermarkCount > 1 && WatermarkSelector is null)
         {
-            errors.Add($"{nameof(WatermarkSelector)} is required when there are {WatermarkCount} tombstone watermarks.");
+            errors.Add(
+                $"{nameof(WatermarkSelector)} is required when there are {WatermarkCount} tombstone watermarks.");
         }
 
         return errors;

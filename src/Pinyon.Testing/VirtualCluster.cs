@@ -169,7 +169,8 @@ public sealed class VirtualCluster
     public void Kill(VirtualNode node)
     {
         MarkStopped(EnsureInCluster(node));
-        _time.CreateTimer(_ => RemoveFromMembership(node), state: null, FailureDetectionDelay, Timeout.InfiniteTimeSpan);
+        _time.CreateTimer(
+            _ => RemoveFromMembership(node), state: null, FailureDetectionDelay, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>

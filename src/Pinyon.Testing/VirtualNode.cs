@@ -22,7 +22,8 @@ public sealed class VirtualNode
         Clock = new NodeTimeProvider(time);
         IServiceCollection services = new ServiceCollection().AddLogging();
         configure(services.AddPinyon(static options => options.MemoryBytes = DefaultMemoryBytes));
-        services.AddSingleton<TimeProvider>(Clock).PostConfigure<PinyonOptions>(options => ApplyTestSettings(options, network));
+        services.AddSingleton<TimeProvider>(Clock)
+            .PostConfigure<PinyonOptions>(options => ApplyTestSettings(options, network));
         _services = services.BuildServiceProvider(validateScopes: true);
         if (_services.GetServices<NodeServiceKey>().Any(static key => key.Value is not null))
         {

@@ -129,7 +129,8 @@ public sealed class CacheGroup
     public async ValueTask<SetResult> TrySetAsync(
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
     {
-        PeerItem item = ItemMapper.ToItem(key, value) with { When = condition.When, ExpectedVersion = condition.ExpectedVersion };
+        PeerItem item =
+            ItemMapper.ToItem(key, value) with { When = condition.When, ExpectedVersion = condition.ExpectedVersion };
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
         return new SetResult(result.Status is PeerStatus.Stored, result.Version);
     }
@@ -230,7 +231,10 @@ public sealed class CacheGroup
     /// sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
     /// </exception>
     public ValueTask<long> IncrementAsync(
-        CacheKey key, long delta = 1, CacheValue initialValue = default, CancellationToken cancellationToken = default) =>
+        CacheKey key,
+        long delta = 1,
+        CacheValue initialValue = default,
+        CancellationToken cancellationToken = default) =>
         _updater.IncrementAsync(key, delta, initialValue, cancellationToken);
 
     /// <summary>

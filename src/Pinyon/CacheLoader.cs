@@ -22,4 +22,5 @@ namespace Pinyon;
 /// Cancelled when no caller is waiting any more, or after <see cref="GroupOptions.LoadTimeout"/>. A loader that ignores
 /// the token does not delay callers; its result is discarded.
 /// </param>
-public delegate ValueTask<LoadResult> CacheLoader(CacheKey key, LoadContext context, CancellationToken cancellationToken);
+public delegate ValueTask<LoadResult> CacheLoader(
+    CacheKey key, LoadContext context, CancellationToken cancellationToken);

@@ -88,9 +88,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
             _localGroups = options.Groups.ToFrozenDictionary(
-                group => group.Name, group => _components.Add(CreateLocalGroup(group, options)), StringComparer.Ordinal);
+                group => group.Name,
+                group => _components.Add(CreateLocalGroup(group, options)),
+                StringComparer.Ordinal);
             _groups = _localGroups.Values.ToFrozenDictionary(
-                localGroup => localGroup.Name, localGroup => CreateCacheGroup(localGroup, options.RequestTimeout), StringComparer.Ordinal);
+                localGroup => localGroup.Name,
+                localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
+                StringComparer.Ordinal);
             IMigrationSource[] sources = [.. _localGroups.Values.Select(localGroup => localGroup.SlotStreamer)];
             var resync = new ReplicaResync(_views, sources, _migrations, _node);
             ResurrectionGuard = new ResurrectionGuard(_views, sources, ExpirationPolicy.TombstoneLifetime, _node);
@@ -115,8 +119,16 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             _monitor = new NodeHealthLogger(logger, _node.Counters, this);
             _components.Add(_node.Meter.CreateInstruments(this));
             IViewObserver[] migrationObservers =
-                [ResurrectionGuard, _importer, _migrator.Throttle, _migrator, resync, new SpareReplicaRetainer(_views, sources, _node)];
-            _views.Start([.. _localGroups.Values.Select(localGroup => localGroup.Invalidator), log, .. migrationObservers]);
+                [
+                    ResurrectionGuard,
+                    _importer,
+                    _migrator.Throttle,
+                    _migrator,
+                    resync,
+                    new SpareReplicaRetainer(_views, sources, _node),
+                ];
+            _views.Start(
+                [.. _localGroups.Values.Select(localGroup => localGroup.Invalidator), log, .. migrationObservers]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
         catch
@@ -329,7 +341,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             return component;
         }
 
-        public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposing, true) ? new(_disposed.Task) : DisposeAllAsync();
+        public ValueTask DisposeAsync() =>
+            Interlocked.Exchange(ref _isDisposing, true) ? new(_disposed.Task) : DisposeAllAsync();
 
         private async ValueTask DisposeAllAsync()
         {

@@ -12,7 +12,8 @@ namespace Pinyon.AspNetCore.Dashboard;
 /// </summary>
 internal static class DashboardAccess
 {
-    private const string AccessNotConfiguredMessage = "The dashboard shows cache keys. Except on localhost in Development, call "
+    private const string AccessNotConfiguredMessage =
+        "The dashboard shows cache keys. Except on localhost in Development, call "
         + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonDashboard().";
 
     /// <summary>

@@ -32,7 +32,8 @@ internal static class DashboardReports
                 .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Key, group.Value))),
             ["hotKeys"] = ToJsonArray(groups
-                .SelectMany(group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
+                .SelectMany(
+                    group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
                 .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
                 .Select(each => ToJson(each.Key, each.hot))),
             ["handoff"] = ToJson(node.Statistics.Migration),

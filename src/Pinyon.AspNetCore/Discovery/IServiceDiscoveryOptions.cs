@@ -27,5 +27,6 @@ internal interface IServiceDiscoveryOptions
     /// Creates the membership provider that registers <paramref name="self"/> with the service discovery system and
     /// tracks the other members.
     /// </summary>
-    IJoinableMembershipProvider CreateProvider(Member self, string clusterName, IMemberProbe probe, ILoggerFactory loggers, TimeProvider time);
+    IJoinableMembershipProvider CreateProvider(
+        Member self, string clusterName, IMemberProbe probe, ILoggerFactory loggers, TimeProvider time);
 }

@@ -49,7 +49,11 @@ internal static class GroupBuffers
     /// segment is passed on without copying; multiple segments are first joined in a pooled array.
     /// </summary>
     public static async ValueTask WriteAsync(
-        CacheGroup group, CacheKey key, ReadOnlySequence<byte> bytes, CacheValue value, CancellationToken cancellationToken)
+        CacheGroup group,
+        CacheKey key,
+        ReadOnlySequence<byte> bytes,
+        CacheValue value,
+        CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (value.TimeToLive <= TimeSpan.Zero)
@@ -85,7 +89,9 @@ internal static class GroupBuffers
         catch (IOException exception)
         {
             throw new CacheException(
-                CacheFailure.InvalidReply, $"The transfer of the value was interrupted: {exception.Message}", exception);
+                CacheFailure.InvalidReply,
+                $"The transfer of the value was interrupted: {exception.Message}",
+                exception);
         }
     }
 }

@@ -23,8 +23,13 @@ internal static class ClusterGroupValidator
     public static async Task ValidateAsync(
         PinyonNode node, IList<GroupOptions> groups, ILogger logger, CancellationToken cancellationToken)
     {
-        foreach (GroupOptions group in groups.Where(group => group.HasLoader)) HostingLog.LoaderIgnoredOnLiteMember(logger, group.Name);
-        CacheKey[] keys = [.. Enumerable.Range(0, ProbeKeyCount).Select(i => new CacheKey($"\0{i}")).DistinctBy(node.GetOwner)];
+        foreach (GroupOptions group in groups.Where(group => group.HasLoader))
+        {
+            HostingLog.LoaderIgnoredOnLiteMember(logger, group.Name);
+        }
+
+        CacheKey[] keys =
+            [.. Enumerable.Range(0, ProbeKeyCount).Select(i => new CacheKey($"\0{i}")).DistinctBy(node.GetOwner)];
         string[] names = [.. groups.Select(group => group.Name).DefaultIfEmpty(PinyonNodeOptions.DefaultGroup)];
         string?[] errors = await Task.WhenAll(names.Select(DescribeMissingGroupAsync));
         string[] missing = [.. names.Where((_, i) => errors[i] is not null)];
@@ -35,7 +40,8 @@ internal static class ClusterGroupValidator
 
         async Task<string?> DescribeMissingGroupAsync(string group)
         {
-            Member?[] found = await Task.WhenAll(keys.Select(key => FindOwnerWithoutGroupAsync(node, group, key, cancellationToken)));
+            Member?[] found =
+                await Task.WhenAll(keys.Select(key => FindOwnerWithoutGroupAsync(node, group, key, cancellationToken)));
             string[] lacking = [.. found.OfType<Member>().Select(member => member.Name).Order(StringComparer.Ordinal)];
             return lacking.Length == 0 ? null : $"'{group}' at {string.Join(", ", lacking)}";
         }

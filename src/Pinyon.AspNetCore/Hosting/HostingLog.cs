@@ -8,7 +8,8 @@ internal static partial class HostingLog
 {
     [LoggerMessage(1, LogLevel.Information,
         "{Name} is a member of the cluster {Cluster} at {EndPoint}. Other instances on this machine: {Others}.")]
-    public static partial void JoinedLocalCluster(ILogger logger, string name, string cluster, IPEndPoint endPoint, int others);
+    public static partial void JoinedLocalCluster(
+        ILogger logger, string name, string cluster, IPEndPoint endPoint, int others);
 
     [LoggerMessage(2, LogLevel.Warning,
         "{Name} is alone because no cluster is configured: other instances of this application will not see its "

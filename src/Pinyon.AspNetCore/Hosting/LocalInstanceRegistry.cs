@@ -48,7 +48,11 @@ internal sealed class LocalInstanceRegistry(string folder, string clusterName, i
         List<int> otherPorts = [];
         foreach (string file in Directory.GetFiles(folder, $"{_prefix}.*"))
         {
-            if (!ushort.TryParse(Path.GetExtension(file).TrimStart('.'), out ushort otherPort) || otherPort == port) continue;
+            if (!ushort.TryParse(Path.GetExtension(file).TrimStart('.'), out ushort otherPort) || otherPort == port)
+            {
+                continue;
+            }
+
             if (IsPortFree(otherPort)) File.Delete(file);
             else otherPorts.Add(otherPort);
         }

@@ -30,7 +30,8 @@ internal static class NodeFactory
         return new PeeringOptions
         {
             MaxInFlightBytes = options.MaxInFlightBytes,
-            Identity = options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
+            Identity =
+                options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
             InsecurePeers = options.InsecurePeers,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
             TimeProvider = services.GetTimeProvider(),
@@ -74,7 +75,8 @@ internal static class NodeFactory
         var loggers = services.GetRequiredService<ILoggerFactory>();
         return options.Dns is { } name
             ? new DnsMembership(CreateLocalMember(options), name, probe, loggers, services.GetTimeProvider())
-            : options.Etcd!.CreateProvider(CreateLocalMember(options), options.ClusterName, probe, loggers, services.GetTimeProvider());
+            : options.Etcd!.CreateProvider(
+                CreateLocalMember(options), options.ClusterName, probe, loggers, services.GetTimeProvider());
     }
 
     public static NodeHostedService CreatePeerPort(IServiceProvider services, string? key)
@@ -99,17 +101,21 @@ internal static class NodeFactory
         options.Membership
         ?? FindRegisteredMembership(services, options, key)
         ?? (!options.UsesDiscovery ? options.CreateStaticMembership()
-            : options.Dns is not null || options.UsesEtcd ? services.GetRequiredKeyedService<IJoinableMembershipProvider>(key)
+            : options.Dns is not null || options.UsesEtcd
+                ? services.GetRequiredKeyedService<IJoinableMembershipProvider>(key)
             : services.GetRequiredKeyedService<GossipMembership>(key));
 
     private static Member CreateLocalMember(PinyonOptions options) =>
         new(options.Name, $"{OwnAddress.Resolve(options)}", options.Weight);
 
-    private static IMembershipProvider? FindRegisteredMembership(IServiceProvider services, PinyonOptions options, string? key) =>
+    private static IMembershipProvider? FindRegisteredMembership(
+        IServiceProvider services, PinyonOptions options, string? key) =>
         options.Members.Count > 0 ? null : services.GetKeyedService<IMembershipProvider>(key);
 
     private static bool NeedsPeerPort(IServiceProvider services, PinyonOptions options, string? key) =>
-        options.PeerEndpoint is not null || options.HasPeers || FindRegisteredMembership(services, options, key) is not null;
+        options.PeerEndpoint is not null
+        || options.HasPeers
+        || FindRegisteredMembership(services, options, key) is not null;
 
     private static IPEndPoint? GetPeerEndPoint(
         IServiceProvider services, PinyonOptions options, string? key, PinyonNode node) =>

@@ -27,8 +27,13 @@ internal sealed class NodeSetup : IDisposable
         bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
         if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
         {
-            if (Options.ClusterName == new PinyonOptions().ClusterName) Options.ClusterName = CreateLocalClusterName(host, key);
-            _localRegistry = new LocalInstanceRegistry(LocalInstanceRegistry.DefaultFolder, Options.ClusterName, ListenOnFreePort());
+            if (Options.ClusterName == new PinyonOptions().ClusterName)
+            {
+                Options.ClusterName = CreateLocalClusterName(host, key);
+            }
+
+            _localRegistry =
+                new LocalInstanceRegistry(LocalInstanceRegistry.DefaultFolder, Options.ClusterName, ListenOnFreePort());
             AddLocalInstancesAsSeeds(_localRegistry);
         }
         else if (IsLiteMemberOfLocalCluster)
@@ -96,8 +101,9 @@ internal sealed class NodeSetup : IDisposable
     private static bool IsRunByDeveloper(IHostEnvironment? host) =>
         host is not null && host.IsDevelopment() && host.ApplicationName == Assembly.GetEntryAssembly()?.GetName().Name;
 
-    private static string CreateLocalClusterName(IHostEnvironment? host, string? key) => "local-" + LocalInstanceRegistry.ShortHash(
-        $"{host?.ApplicationName}\n{Path.TrimEndingDirectorySeparator(host?.ContentRootPath ?? "")}\n{key}");
+    private static string CreateLocalClusterName(IHostEnvironment? host, string? key) =>
+        "local-" + LocalInstanceRegistry.ShortHash(
+            $"{host?.ApplicationName}\n{Path.TrimEndingDirectorySeparator(host?.ContentRootPath ?? "")}\n{key}");
 
     private bool HasNoClusterConfiguration(IServiceProvider services, string? key)
     {
@@ -114,7 +120,10 @@ internal sealed class NodeSetup : IDisposable
     {
         if (Options.GroupsInCode is not (> 0 and int count)) return;
         string others = string.Join(", ", Options.Groups.Take(count).Select(group => $"'{group.Name}'"));
-        foreach (GroupOptions group in Options.Groups.Skip(count)) HostingLog.GroupOnlyInConfiguration(Logger, group.Name, others);
+        foreach (GroupOptions group in Options.Groups.Skip(count))
+        {
+            HostingLog.GroupOnlyInConfiguration(Logger, group.Name, others);
+        }
     }
 
     private int ListenOnFreePort()
@@ -133,7 +142,8 @@ internal sealed class NodeSetup : IDisposable
         try
         {
             foreach (int port in instances.Register()) Options.Seeds.Add(new HostPort($"{IPAddress.Loopback}", port));
-            HostingLog.JoinedLocalCluster(Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
+            HostingLog.JoinedLocalCluster(
+                Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

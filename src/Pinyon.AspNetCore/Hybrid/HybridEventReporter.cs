@@ -46,7 +46,8 @@ internal sealed partial class HybridEventReporter
         _time = time;
         _handler = options.OnEvent;
         _groupTag = new("pinyon.group", group);
-        _logLevels = [.. Kinds.Select(kind => options.LogLevels.TryGetValue(kind, out var level) ? level : LogLevel.None)];
+        _logLevels =
+            [.. Kinds.Select(kind => options.LogLevels.TryGetValue(kind, out var level) ? level : LogLevel.None)];
         _tagCounter = options.ReportTagMetrics
             ? meter.CreateCounter<long>("pinyon.hybrid.tag.events", "{event}", "HybridCache events, by entry tag.")
             : null;
@@ -68,10 +69,13 @@ internal sealed partial class HybridEventReporter
     /// Counts an event, and also logs it and invokes the application's callback if those are configured.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Report(HybridCacheEventKind kind, string key, IEnumerable<string>? tags = null, Exception? exception = null)
+    public void Report(
+        HybridCacheEventKind kind, string key, IEnumerable<string>? tags = null, Exception? exception = null)
     {
         _counts[(int)kind].Add(1);
-        bool hasListeners = _handler is not null || _tagCounter is not null || _logLevels[(int)kind] is not LogLevel.None;
+        bool hasListeners = _handler is not null
+            || _tagCounter is not null
+            || _logLevels[(int)kind] is not LogLevel.None;
         if (hasListeners) Publish(new HybridCacheEvent(kind, key, exception), tags ?? []);
     }
 
@@ -85,7 +89,8 @@ internal sealed partial class HybridEventReporter
         HybridCacheEventKind.DeserializationFailed =>
             "The read is treated as a miss. This is expected while two application versions run side by side. ",
         HybridCacheEventKind.SerializationFailed => "The value is not cached. Register a serializer for its type. ",
-        HybridCacheEventKind.ClusterFailed => "The call continues without the cluster. Check the health of the members. ",
+        HybridCacheEventKind.ClusterFailed =>
+            "The call continues without the cluster. Check the health of the members. ",
         _ => "",
     };
 
@@ -98,7 +103,10 @@ internal sealed partial class HybridEventReporter
         LogIfDue(cacheEvent);
         if (_tagCounter is not null)
         {
-            foreach (string tag in tags) _tagCounter.Add(1, _groupTag, GetEventTag(cacheEvent.Kind), new("pinyon.tag", tag));
+            foreach (string tag in tags)
+            {
+                _tagCounter.Add(1, _groupTag, GetEventTag(cacheEvent.Kind), new("pinyon.tag", tag));
+            }
         }
 
         try
@@ -117,7 +125,11 @@ internal sealed partial class HybridEventReporter
         if (_logLevels[kind] is LogLevel.None) return;
         long now = _time.Now;
         long due = Volatile.Read(ref _nextLogTimes[kind]);
-        if (now < due || Interlocked.CompareExchange(ref _nextLogTimes[kind], now + LogIntervalMilliseconds, due) != due) return;
+        if (now < due
+            || Interlocked.CompareExchange(ref _nextLogTimes[kind], now + LogIntervalMilliseconds, due) != due)
+        {
+            return;
+        }
 
         // Keys can come from client requests. Truncate the key and replace control characters to prevent log injection.
         string key = string.Concat(cacheEvent.Key.Take(MaxLoggedKeyLength).Select(c => char.IsControl(c) ? '?' : c));

@@ -85,13 +85,21 @@ public sealed class PinyonEntryOptions
     /// The maximum age of an expired value that fail-safe may return, measured from when the value was stored. The
     /// default is one day.
     /// </summary>
-    public TimeSpan? FailSafeMaxDuration { get; init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue); }
+    public TimeSpan? FailSafeMaxDuration
+    {
+        get;
+        init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue);
+    }
 
     /// <summary>
     /// How long after a factory failure all instances keep returning the expired value without calling the factory
     /// again. The default is 30 seconds.
     /// </summary>
-    public TimeSpan? FailSafeThrottleDuration { get; init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue); }
+    public TimeSpan? FailSafeThrottleDuration
+    {
+        get;
+        init => field = ValidateRange(value, TimeSpan.Zero, TimeSpan.MaxValue);
+    }
 
     /// <summary>
     /// Whether a read without a factory returns an expired value that fail-safe has retained. The default is false.
@@ -167,7 +175,8 @@ public sealed class PinyonEntryOptions
     };
 
     private static TimeSpan? ValidateTimeout(TimeSpan? time, [CallerMemberName] string name = "") =>
-        ValidateRange(time == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : time, TimeSpan.Zero, TimeSpan.MaxValue, name);
+        ValidateRange(
+            time == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : time, TimeSpan.Zero, TimeSpan.MaxValue, name);
 
     private static T? ValidateRange<T>(T? value, T min, T max, [CallerMemberName] string name = "")
         where T : struct, IComparable<T>

@@ -78,12 +78,17 @@ public sealed class PinyonHybridCacheOptions
     /// failures are logged as warnings and other kinds are not logged.
     /// </summary>
     public IDictionary<HybridCacheEventKind, LogLevel> LogLevels { get; } = Enum.GetValues<HybridCacheEventKind>()
-        .ToDictionary(kind => kind, kind => kind >= HybridCacheEventKind.FactoryFailed ? LogLevel.Warning : LogLevel.None);
+        .ToDictionary(
+            kind => kind, kind => kind >= HybridCacheEventKind.FactoryFailed ? LogLevel.Warning : LogLevel.None);
 
     /// <summary>Validates these options, and returns one message per validation error.</summary>
     internal IEnumerable<string> Validate()
     {
-        if (MaximumKeyLength is < 1 or > KeyLengthLimit) yield return $"MaximumKeyLength must be 1 to {KeyLengthLimit}.";
+        if (MaximumKeyLength is < 1 or > KeyLengthLimit)
+        {
+            yield return $"MaximumKeyLength must be 1 to {KeyLengthLimit}.";
+        }
+
         if (MaximumLocalEntries < 0) yield return "MaximumLocalEntries must not be negative.";
         if (MaximumLocalBytes < 0) yield return "MaximumLocalBytes must not be negative.";
         if (MaximumPayloadBytes is < 1 or > PayloadBytesLimit)

@@ -44,8 +44,10 @@ internal sealed class PrometheusEndpoint(IMeterFactory meters, TimeProvider time
     {
         var listener = new MeterListener { InstrumentPublished = OnInstrumentPublished };
         listener.SetMeasurementEventCallback<int>((_, value, tags, family) => ((MetricFamily)family!).Add(value, tags));
-        listener.SetMeasurementEventCallback<long>((_, value, tags, family) => ((MetricFamily)family!).Add(value, tags));
-        listener.SetMeasurementEventCallback<double>((_, value, tags, family) => ((MetricFamily)family!).Add(value, tags));
+        listener.SetMeasurementEventCallback<long>(
+            (_, value, tags, family) => ((MetricFamily)family!).Add(value, tags));
+        listener.SetMeasurementEventCallback<double>(
+            (_, value, tags, family) => ((MetricFamily)family!).Add(value, tags));
         listener.Start();
         stopped.Register(listener.Dispose);
         return listener;

@@ -16,7 +16,11 @@ internal static class CloneStrategySelector
 
     public static CloneStrategy Select<T>()
     {
-        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>() || IsImmutable(typeof(T))) return CloneStrategy.SameInstance;
+        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>() || IsImmutable(typeof(T)))
+        {
+            return CloneStrategy.SameInstance;
+        }
+
         bool canCopyShallowly = typeof(T) is { IsClass: true, IsArray: false } && HasOnlyImmutableFields(typeof(T));
         return canCopyShallowly ? CloneStrategy.ShallowCopy : CloneStrategy.Deserialize;
     }

@@ -20,7 +20,9 @@ internal static class KeyNormalizer
     private const byte HashedKeyPrefix = 0xFF;
 
     public static CacheKey ToKey(string key) =>
-        IsValid(key, CacheKey.MaxLength) ? new(Encoding.UTF8.GetBytes(key)) : new((byte[])[HashedKeyPrefix, .. ComputeHash(key)]);
+        IsValid(key, CacheKey.MaxLength)
+            ? new(Encoding.UTF8.GetBytes(key))
+            : new((byte[])[HashedKeyPrefix, .. ComputeHash(key)]);
 
     public static string ToTag(string tag)
     {

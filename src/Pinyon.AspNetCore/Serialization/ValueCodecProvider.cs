@@ -31,16 +31,19 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     public static readonly Type JsonServiceKey = typeof(IHybridCacheSerializer<>);
 
     private readonly ConcurrentDictionary<Type, object> _codecs = new();
-    private readonly JsonSerializerOptions _defaultJsonOptions = FindJsonOptions(services, JsonServiceKey) ?? FreezeWithResolver(new()
-    {
-        IncludeFields = true, // Value tuples have only fields, and would otherwise be serialized as empty objects.
-    });
+    private readonly JsonSerializerOptions _defaultJsonOptions =
+        FindJsonOptions(services, JsonServiceKey) ?? FreezeWithResolver(new()
+        {
+            IncludeFields = true, // Value tuples have only fields, and would otherwise be serialized as empty objects.
+        });
 
     public ValueCodec<T> GetCodec<T>() =>
         (ValueCodec<T>)_codecs.GetOrAdd(typeof(T), static (_, codecs) => codecs.CreateCodec<T>(), this);
 
     private static JsonSerializerOptions? FindJsonOptions(IServiceProvider services, Type key) =>
-        services.GetKeyedService<JsonSerializerOptions>(key) is { } registered ? FreezeWithResolver(new(registered)) : null;
+        services.GetKeyedService<JsonSerializerOptions>(key) is { } registered
+            ? FreezeWithResolver(new(registered))
+            : null;
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimming turns the switch off.")]
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Native AOT turns the switch off.")]
@@ -76,12 +79,16 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
         foreach (var factory in services.GetServices<IHybridCacheSerializerFactory>().Reverse())
         {
-            if (factory.TryCreateSerializer(out IHybridCacheSerializer<T>? serializer)) return CreateCustomCodec(serializer);
+            if (factory.TryCreateSerializer(out IHybridCacheSerializer<T>? serializer))
+            {
+                return CreateCustomCodec(serializer);
+            }
         }
 
         JsonSerializerContext? generated = services.GetKeyedServices<JsonSerializerContext>(JsonServiceKey)
             .LastOrDefault(static context => context.GetTypeInfo(typeof(T)) is not null);
-        return CreateJsonCodec<T>(FindJsonOptions(services, typeof(IHybridCacheSerializer<T>)) ?? generated?.Options ?? _defaultJsonOptions);
+        return CreateJsonCodec<T>(
+            FindJsonOptions(services, typeof(IHybridCacheSerializer<T>)) ?? generated?.Options ?? _defaultJsonOptions);
     }
 
     // The JSON type information is looked up on each use, so an unsupported type fails when a value is written, like

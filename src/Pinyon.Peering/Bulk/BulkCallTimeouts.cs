@@ -61,8 +61,10 @@ internal sealed class BulkCallTimeouts : IDisposable
         _caller = caller;
         _closed = closed;
         _source = new CancellationTokenSource(_timeout, time);
-        _callerRegistration = caller.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
-        _closedRegistration = closed.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
+        _callerRegistration =
+            caller.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
+        _closedRegistration =
+            closed.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
     }
 
     public CancellationToken Token => _source.Token;
@@ -86,7 +88,8 @@ internal sealed class BulkCallTimeouts : IDisposable
         { _isAborted: true } => new PeerException(
             PeerFailure.TimedOut, "the transfer stalled and was cancelled to free the message budget"),
         { _isProgressRequired: true } =>
-            new PeerException(PeerFailure.TimedOut, $"less than {MinProgressBytes} bytes moved in {ProgressTimeout.TotalSeconds} s"),
+            new PeerException(
+                PeerFailure.TimedOut, $"less than {MinProgressBytes} bytes moved in {ProgressTimeout.TotalSeconds} s"),
         _ => new PeerException(PeerFailure.TimedOut, $"no reply within {_timeout.TotalSeconds:0.###} s"),
     };
 

@@ -193,7 +193,8 @@ internal sealed class BulkClient : IDisposable
     {
         // The member immediately sends a full flow-control window of the reply, so reserve that much budget before
         // making the call.
-        BudgetReservation window = await timeouts.ReserveAsync(_budgets.RepliesReceived, ReplyWindow, timeouts.Remaining);
+        BudgetReservation window =
+            await timeouts.ReserveAsync(_budgets.RepliesReceived, ReplyWindow, timeouts.Remaining);
         try
         {
             // Send no gRPC deadline: the reply already exists, and the time to transfer it is limited separately from
@@ -253,13 +254,15 @@ internal sealed class BulkClient : IDisposable
                 streamed = partialReply;
                 message.SkipHead(head.Length);
                 timeouts.BeginTransfer(message.Length);
-                value.TranslateException = error => WithMemberName(error as PeerException ?? timeouts.CancellationReason ?? Translate(error));
+                value.TranslateException = error =>
+                    WithMemberName(error as PeerException ?? timeouts.CancellationReason ?? Translate(error));
                 value.TakeOwnership(call, timeouts, window);
                 return streamed!;
             }
 
             window?.Dispose(); // The reply is not streamed, so its whole length is reserved instead.
-            using BudgetReservation reservation = await timeouts.ReserveAsync(budget, message.Length, timeouts.Remaining);
+            using BudgetReservation reservation =
+                await timeouts.ReserveAsync(budget, message.Length, timeouts.Remaining);
             ProtocolError error = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);
             if (error is not ProtocolError.None)
             {
@@ -315,5 +318,6 @@ internal sealed class BulkClient : IDisposable
 
     private PeerException Translate(Exception error) => error is RpcException status && !_isClosed
         ? BulkStatusMapper.FromStatus(status, _options.ConnectTimeout)
-        : new PeerException(PeerFailure.Unreachable, _isClosed ? BulkCallTimeouts.ClosedLocallyMessage : error.Message, error);
+        : new PeerException(
+            PeerFailure.Unreachable, _isClosed ? BulkCallTimeouts.ClosedLocallyMessage : error.Message, error);
 }

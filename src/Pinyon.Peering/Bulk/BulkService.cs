@@ -13,7 +13,11 @@ namespace Pinyon.Peering.Bulk;
 /// The server side of bulk.proto. Executes large requests from other members, and returns deferred replies.
 /// </summary>
 internal sealed class BulkService(
-    IPeerHandler handler, DeferredReplyStore deferredReplies, MessageBudgets budgets, PeeringOptions options, ILogger logger)
+    IPeerHandler handler,
+    DeferredReplyStore deferredReplies,
+    MessageBudgets budgets,
+    PeeringOptions options,
+    ILogger logger)
 {
     /// <summary>
     /// The bytes of message budget that are reserved while a large value is streamed: one chunk in this process's
@@ -28,7 +32,8 @@ internal sealed class BulkService(
     // them, so they must never queue behind ordinary requests.
     private readonly MessageBudget _urgentBudget = new(options.MaxInFlightBytes / 4, options.TimeProvider);
 
-    public Task HandleCallAsync(IAsyncStreamReader<Chunk> request, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
+    public Task HandleCallAsync(
+        IAsyncStreamReader<Chunk> request, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
         RunWithTimeoutsAsync(call, timeouts => HandleCallAsync(request, reply, timeouts));
 
     public Task FetchAsync(Ticket replyId, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
@@ -66,7 +71,8 @@ internal sealed class BulkService(
         }
     }
 
-    private async Task HandleCallAsync(IAsyncStreamReader<Chunk> chunks, IServerStreamWriter<Chunk> reply, BulkCallTimeouts timeouts)
+    private async Task HandleCallAsync(
+        IAsyncStreamReader<Chunk> chunks, IServerStreamWriter<Chunk> reply, BulkCallTimeouts timeouts)
     {
         // 1. Read the first chunk, which contains the message's length and operation. The call times out early if this
         //    chunk does not arrive promptly.
@@ -83,7 +89,10 @@ internal sealed class BulkService(
         if (request is null)
         {
             ProtocolError error = RequestCodec.Read(await message.ReadAsync(), out request);
-            if (error is not ProtocolError.None) throw new PeerException(PeerFailure.InvalidMessage, ProtocolErrorMessages.Describe(error));
+            if (error is not ProtocolError.None)
+            {
+                throw new PeerException(PeerFailure.InvalidMessage, ProtocolErrorMessages.Describe(error));
+            }
         }
 
         // 3. Execute the request and send the reply. The request's budget is released as soon as the reply is encoded.
@@ -99,7 +108,9 @@ internal sealed class BulkService(
         if (!message.TryBeginValue(out ReadOnlyMemory<byte> head, out IncomingValue? value)) return false;
         ProtocolError error = RequestCodec.Read(head, value, out PeerRequest? partialRequest);
         if (error is not ProtocolError.None) return false;
-        if (partialRequest!.Operation is PeerOperation.Update) return false; // An update needs its whole value in memory.
+
+        // An update needs its whole value in memory.
+        if (partialRequest!.Operation is PeerOperation.Update) return false;
 
         message.SkipHead(head.Length);
         request = partialRequest;
@@ -132,7 +143,8 @@ internal sealed class BulkService(
     /// Runs the request handler, and stops waiting when the call is cancelled or times out, even if the handler ignores
     /// its cancellation token.
     /// </summary>
-    private async Task<PeerReply> HandleAsync(PeerRequest request, BudgetReservation reservation, BulkCallTimeouts timeouts)
+    private async Task<PeerReply> HandleAsync(
+        PeerRequest request, BudgetReservation reservation, BulkCallTimeouts timeouts)
     {
         request.BudgetTimeout = timeouts.WaitTimeout;
         Task<PeerReply> running = handler.HandleAsync(request, timeouts.Token).AsTask();
@@ -151,7 +163,8 @@ internal sealed class BulkService(
     /// Waits for a handler that is still running after its call has been cancelled, then discards the reply and
     /// releases the request's message budget.
     /// </summary>
-    private async Task ObserveAbandonedHandlerAsync(Task<PeerReply> running, PeerOperation operation, BudgetReservation reservation)
+    private async Task ObserveAbandonedHandlerAsync(
+        Task<PeerReply> running, PeerOperation operation, BudgetReservation reservation)
     {
         using (reservation)
         {

@@ -56,7 +56,9 @@ internal static class BulkStatusMapper
     private static bool WasNeverSent(RpcException status)
     {
         bool isUnsent = IsConnectTimeout(status);
-        for (Exception? exception = status.Status.DebugException; exception is not null; exception = exception.InnerException)
+        for (Exception? exception = status.Status.DebugException;
+            exception is not null;
+            exception = exception.InnerException)
         {
             isUnsent |= exception is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
                 || (exception as HttpRequestException)?.HttpRequestError

@@ -115,7 +115,8 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
         }
     }
 
-    private async Task SendAsync(IAsyncStreamWriter<Chunk> chunks, ReadOnlyMemory<byte> buffer, BulkCallTimeouts timeouts)
+    private async Task SendAsync(
+        IAsyncStreamWriter<Chunk> chunks, ReadOnlyMemory<byte> buffer, BulkCallTimeouts timeouts)
     {
         if (_sent > MaxUnreadBytes) timeouts.StartProgressTimeout();
         _sent += buffer.Length;

@@ -76,7 +76,8 @@ internal ref struct MessageReader
     public bool HasHeader { get; }
 
     /// <summary>Whether the whole message has been read, with no errors and no bytes left over.</summary>
-    public readonly bool IsFullyRead => !IsMalformed && _position == _metadataEnd && _payloadPosition == _bytes.Length && _streamedPayload is null;
+    public readonly bool IsFullyRead =>
+        !IsMalformed && _position == _metadataEnd && _payloadPosition == _bytes.Length && _streamedPayload is null;
 
     public byte ReadByte()
     {

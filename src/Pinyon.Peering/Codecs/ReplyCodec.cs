@@ -80,7 +80,10 @@ internal static class ReplyCodec
         }
 
         if (error is not ProtocolError.None) return error;
-        if (!reader.IsFullyRead || (streamedPayload is not null && results[0].Stream is null)) return ProtocolError.Malformed;
+        if (!reader.IsFullyRead || (streamedPayload is not null && results[0].Stream is null))
+        {
+            return ProtocolError.Malformed;
+        }
 
         reply = new PeerReply(
             BinaryPrimitives.ReadUInt64LittleEndian(fields),

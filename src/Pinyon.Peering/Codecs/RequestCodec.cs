@@ -110,7 +110,8 @@ internal static class RequestCodec
     /// The streamed payload, which must be the value of the request's only item, or null.
     /// </param>
     /// <param name="request">The decoded request, or null if the message is invalid.</param>
-    public static ProtocolError Read(ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
+    public static ProtocolError Read(
+        ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
     {
         request = null;
         Span<byte> fields = stackalloc byte[HeaderLength];
@@ -119,10 +120,14 @@ internal static class RequestCodec
         var operation = (PeerOperation)fields[0];
         if (reader.IsMalformed) return ProtocolError.Malformed;
         if (!reader.HasHeader) return ProtocolError.NoHeader;
-        if (!Enum.IsDefined(operation) || !HeaderFlags.All.HasFlag((HeaderFlags)fields[1])) return ProtocolError.Unsupported;
+        if (!Enum.IsDefined(operation) || !HeaderFlags.All.HasFlag((HeaderFlags)fields[1]))
+        {
+            return ProtocolError.Unsupported;
+        }
 
         string group = reader.ReadName();
-        PeerHeader header = ReadHeader(fields) with { LeaseHolder = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
+        PeerHeader header =
+            ReadHeader(fields) with { LeaseHolder = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
         if (reader.IsMalformed) return ProtocolError.Malformed;
         if (group.Length is 0 or > MaxNameLength) return ProtocolError.BadGroup;
         if (header.LeaseHolder.Length > MaxNameLength) return ProtocolError.BadLeaseHolder;
@@ -162,7 +167,8 @@ internal static class RequestCodec
     {
         int maxItems = operation switch
         {
-            PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
+            PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease
+                or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
             PeerOperation.RenewReadLease => 0,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
                 or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,
@@ -171,7 +177,10 @@ internal static class RequestCodec
         items = [];
         ProtocolError error = reader.ReadCount(maxItems, ItemCodec.MinSize, out int count);
         if (error is not ProtocolError.None) return error;
-        if (count == 0 && operation is not (PeerOperation.Invalidate or PeerOperation.RenewReadLease)) return ProtocolError.NoItems;
+        if (count == 0 && operation is not (PeerOperation.Invalidate or PeerOperation.RenewReadLease))
+        {
+            return ProtocolError.NoItems;
+        }
 
         items = count == 0 ? [] : new PeerItem[count];
         for (int i = 0; i < items.Length && error is ProtocolError.None; i++)

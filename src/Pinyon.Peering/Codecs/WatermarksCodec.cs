@@ -17,7 +17,8 @@ internal static class WatermarksCodec
 
     public static void Write(GroupWatermarks watermarks, IBufferWriter<byte> writer)
     {
-        long metadataLength = MessageWriter.SizeOf(watermarks.Group) + sizeof(uint) + (long)watermarks.Tags.Count * TagLength;
+        long metadataLength =
+            MessageWriter.SizeOf(watermarks.Group) + sizeof(uint) + (long)watermarks.Tags.Count * TagLength;
         var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength: 0);
         message.Write(watermarks.All);
         message.Write(watermarks.OtherTags);

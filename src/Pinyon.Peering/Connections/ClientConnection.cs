@@ -53,7 +53,8 @@ internal sealed class ClientConnection
     /// <param name="options">The connection's limits, timeouts and clock.</param>
     /// <param name="observer">Notified when the connection opens and when requests complete.</param>
     /// <param name="fetchDeferredReply">Fetches replies that are too large for the peer connection.</param>
-    public ClientConnection(Member member, PeerConnectionOptions options, IPeerObserver? observer, DeferredReplyFetcher fetchDeferredReply)
+    public ClientConnection(
+        Member member, PeerConnectionOptions options, IPeerObserver? observer, DeferredReplyFetcher fetchDeferredReply)
     {
         _member = member;
         _options = options;
@@ -106,10 +107,12 @@ internal sealed class ClientConnection
         }
 
         if (timeout <= TimeSpan.Zero) return FailImmediately(CreateTimeoutException());
-        if (Writer.QueuedBytes > MaxQueuedBytes || !_pendingRequests.TryAdd(request, timeout, out PendingRequest? pending))
+        if (Writer.QueuedBytes > MaxQueuedBytes
+            || !_pendingRequests.TryAdd(request, timeout, out PendingRequest? pending))
         {
             return FailImmediately(_closeException ?? CreateException(
-                PeerFailure.Busy, $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
+                PeerFailure.Busy,
+                $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
         }
 
         pending.CallerToken = cancellationToken;
@@ -169,13 +172,24 @@ internal sealed class ClientConnection
         if (Version == 0 && !TryCompleteHandshake()) return;
 
         FrameReadStatus read;
-        while ((read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message)) is FrameReadStatus.Complete)
+        while ((read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message))
+            is FrameReadStatus.Complete)
         {
-            if (frame.Type is FrameType.Watermarks) ReceiveWatermarks(message);
-            else if (_pendingRequests.Remove(frame.RequestId) is { } pending && ProcessResponse(pending, frame, message)) onReply(pending);
+            if (frame.Type is FrameType.Watermarks)
+            {
+                ReceiveWatermarks(message);
+            }
+            else if (_pendingRequests.Remove(frame.RequestId) is { } pending
+                && ProcessResponse(pending, frame, message))
+            {
+                onReply(pending);
+            }
         }
 
-        if (read is FrameReadStatus.Invalid) Close(PeerFailure.InvalidMessage, "it sent a frame that exceeds the maximum size");
+        if (read is FrameReadStatus.Invalid)
+        {
+            Close(PeerFailure.InvalidMessage, "it sent a frame that exceeds the maximum size");
+        }
     }
 
     /// <summary>
@@ -188,7 +202,8 @@ internal sealed class ClientConnection
     /// </summary>
     public void Close(PeerFailure failure, string reason, Exception? inner = null)
     {
-        PeerException exception = PeerExceptionFactory.Create(failure, _member, reason, inner, wasNeverSent: Version == 0);
+        PeerException exception =
+            PeerExceptionFactory.Create(failure, _member, reason, inner, wasNeverSent: Version == 0);
         if (Interlocked.CompareExchange(ref _closeException, exception, null) is null)
         {
             _keepAlive.Stop();
@@ -232,7 +247,9 @@ internal sealed class ClientConnection
         }
         else if (HelloMessage.NegotiateVersion(_localHello, peer) is not { } version)
         {
-            Close(PeerFailure.InvalidMessage, $"it supports only versions {peer.MinVersion} to {peer.MaxVersion} of the protocol");
+            Close(
+                PeerFailure.InvalidMessage,
+                $"it supports only versions {peer.MinVersion} to {peer.MaxVersion} of the protocol");
         }
         else
         {
@@ -247,8 +264,16 @@ internal sealed class ClientConnection
     private void ReceiveWatermarks(ReadOnlyMemory<byte> message)
     {
         ProtocolError error = WatermarksCodec.Read(message, out GroupWatermarks? watermarks);
-        if (error is ProtocolError.None) _observer?.OnWatermarksReceived(watermarks!);
-        else Close(PeerFailure.InvalidMessage, $"its invalidation watermarks cannot be read: {ProtocolErrorMessages.Describe(error)}");
+        if (error is ProtocolError.None)
+        {
+            _observer?.OnWatermarksReceived(watermarks!);
+        }
+        else
+        {
+            Close(
+                PeerFailure.InvalidMessage,
+                $"its invalidation watermarks cannot be read: {ProtocolErrorMessages.Describe(error)}");
+        }
     }
 
     /// <summary>
@@ -263,7 +288,10 @@ internal sealed class ClientConnection
                 ProcessReply(pending, message);
                 return true;
             case FrameType.Rejection when message.Length > 0:
-                pending.SetOutcome(null, CreateRejectionException((RejectionCode)message.Span[0], Encoding.UTF8.GetString(message.Span[1..])));
+                pending.SetOutcome(
+                    null,
+                    CreateRejectionException(
+                        (RejectionCode)message.Span[0], Encoding.UTF8.GetString(message.Span[1..])));
                 return true;
             case FrameType.DeferredReply when message.Length >= 2 * sizeof(ulong):
                 ulong length = BinaryPrimitives.ReadUInt64LittleEndian(message.Span[sizeof(ulong)..]);
@@ -275,7 +303,9 @@ internal sealed class ClientConnection
                 pending.SetOutcome(null, CreateException(PeerFailure.InvalidMessage, reason, isReplyFailure: true));
                 return true;
             default:
-                pending.SetOutcome(null, CreateException(PeerFailure.InvalidMessage, $"it replied with a frame of type {(byte)frame.Type}"));
+                pending.SetOutcome(
+                    null,
+                    CreateException(PeerFailure.InvalidMessage, $"it replied with a frame of type {(byte)frame.Type}"));
                 return true;
         }
     }
@@ -288,7 +318,8 @@ internal sealed class ClientConnection
         PeerException? exception = null;
         if (error is not ProtocolError.None)
         {
-            exception = CreateException(PeerFailure.InvalidMessage, $"its reply cannot be read: {ProtocolErrorMessages.Describe(error)}");
+            exception = CreateException(
+                PeerFailure.InvalidMessage, $"its reply cannot be read: {ProtocolErrorMessages.Describe(error)}");
         }
         else if (reply!.Results.Length != items)
         {
@@ -303,7 +334,8 @@ internal sealed class ClientConnection
     {
         try
         {
-            PeerReply reply = await _fetchDeferredReply(replyId, pending.Request!, _pendingRequests.GetRemainingTime(pending), pending.CallerToken);
+            PeerReply reply = await _fetchDeferredReply(
+                replyId, pending.Request!, _pendingRequests.GetRemainingTime(pending), pending.CallerToken);
             pending.SetOutcome(reply, null);
         }
         catch (Exception error)

@@ -26,7 +26,8 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     public int BlockCount => _fullBlocks.Count + 1;
 
     /// <summary>Gets the bytes that have been written to the block with the given index.</summary>
-    public ReadOnlyMemory<byte> this[int block] => block < _fullBlocks.Count ? _fullBlocks[block] : _currentBlock.AsMemory(0, _end);
+    public ReadOnlyMemory<byte> this[int block] =>
+        block < _fullBlocks.Count ? _fullBlocks[block] : _currentBlock.AsMemory(0, _end);
 
     /// <summary>Encodes a message and appends it as one frame.</summary>
     /// <param name="requestId">The ID of the request that the frame belongs to.</param>
@@ -37,7 +38,8 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     /// <returns>
     /// False if the message is too long. Nothing is appended in that case, or if <paramref name="encode"/> throws.
     /// </returns>
-    public bool TryAdd<T>(uint requestId, FrameType type, T message, Action<T, IBufferWriter<byte>> encode, int maxLength)
+    public bool TryAdd<T>(
+        uint requestId, FrameType type, T message, Action<T, IBufferWriter<byte>> encode, int maxLength)
     {
         _frameStart = _end;
         bool isAdded = false;

@@ -14,7 +14,8 @@ internal sealed class FrameReader
     private const int SmallBufferSize = 16 << 10;
     private const int MediumBufferSize = 64 << 10;
 
-    private static readonly ArrayPool<byte> LargeBufferPool = ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8);
+    private static readonly ArrayPool<byte> LargeBufferPool =
+        ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8);
 
     private byte[] _bytes = new byte[SmallBufferSize];
     private int _start;
@@ -33,7 +34,9 @@ internal sealed class FrameReader
             _start = 0;
             if (_end == _bytes.Length)
             {
-                ReplaceBuffer(_end < MediumBufferSize ? new byte[MediumBufferSize] : LargeBufferPool.Rent(FrameHeader.MaxFrameSize));
+                ReplaceBuffer(_end < MediumBufferSize
+                    ? new byte[MediumBufferSize]
+                    : LargeBufferPool.Rent(FrameHeader.MaxFrameSize));
             }
             else if (_end == 0 && _bytes.Length > SmallBufferSize)
             {

@@ -155,7 +155,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     // Returns whether the frame that was just added should be delayed for write coalescing. The number of delayed
     // frames is limited, so that the other side can start processing while this thread adds more.
     private bool ShouldCoalesceLocked() =>
-        ++_coalescedFrames < MaxCoalescedFrames && (WriteCoalescer.TryDeferFlush(this) || Environment.CurrentManagedThreadId == _coalescingThreadId);
+        ++_coalescedFrames < MaxCoalescedFrames
+        && (WriteCoalescer.TryDeferFlush(this) || Environment.CurrentManagedThreadId == _coalescingThreadId);
 
     private async Task SendAsync(FrameBuffer? buffer)
     {
@@ -166,7 +167,10 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
                 for (int i = 0; i < buffer.BlockCount; i++)
                 {
                     ReadOnlyMemory<byte> block = buffer[i];
-                    for (int offset = 0; offset < block.Length; offset += MaxWriteBytes) await WriteWithTimeoutAsync(block[offset..]);
+                    for (int offset = 0; offset < block.Length; offset += MaxWriteBytes)
+                    {
+                        await WriteWithTimeoutAsync(block[offset..]);
+                    }
                 }
 
                 buffer.Clear();

@@ -29,7 +29,10 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
     {
         if (_responseTimeout == Timeout.InfiniteTimeSpan) return;
         _timer = _time.CreateTimer(
-            static monitor => ((KeepAliveMonitor)monitor!).Check(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static monitor => ((KeepAliveMonitor)monitor!).Check(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan);
         OnDataReceived();
         CheckAfter(_pingDelay);
         if (_isStopped) _timer.Dispose();

@@ -10,7 +10,8 @@ namespace Pinyon.Peering.Connections;
 /// <param name="createTimeoutException">Creates the exception for a request that has timed out.</param>
 /// <param name="observer">Notified when a request completes, before its caller resumes.</param>
 /// <param name="time">The clock for the deadlines.</param>
-internal sealed class PendingRequests(Func<Exception> createTimeoutException, IPeerObserver? observer, TimeProvider time)
+internal sealed class PendingRequests(
+    Func<Exception> createTimeoutException, IPeerObserver? observer, TimeProvider time)
 {
     // A single timer enforces all deadlines: it is set to the earliest deadline, and scans all pending requests when it
     // fires. Timeouts are seconds while replies take microseconds, so a scan happens once in many thousands of
@@ -159,7 +160,10 @@ internal sealed class PendingRequests(Func<Exception> createTimeoutException, IP
 
         _sweepAt = dueTimestamp;
         _timer ??= time.CreateTimer(
-            static state => ((PendingRequests)state!).Sweep(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static state => ((PendingRequests)state!).Sweep(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan);
         double milliseconds = Math.Ceiling(time.GetElapsedTime(now, dueTimestamp).TotalMilliseconds);
         _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, milliseconds)), Timeout.InfiniteTimeSpan);
     }
@@ -186,7 +190,8 @@ internal sealed class PendingRequests(Func<Exception> createTimeoutException, IP
 
             overdue.ForEach(pending => _pending.Remove(pending.Id));
             _sweepAt = long.MaxValue;
-            ScheduleSweepLocked(next == long.MaxValue ? next : Math.Max(next, now + ToTimestampTicks(SweepInterval)), now);
+            ScheduleSweepLocked(
+                next == long.MaxValue ? next : Math.Max(next, now + ToTimestampTicks(SweepInterval)), now);
         }
 
         overdue.ForEach(pending => pending.FailOnThreadPool(createTimeoutException()));

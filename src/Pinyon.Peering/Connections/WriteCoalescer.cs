@@ -27,7 +27,11 @@ internal sealed class WriteCoalescer
         if (_current is not { } coalescer) return false;
         lock (coalescer._lock)
         {
-            if (coalescer._isCoalescing && !coalescer._pendingWriters.Contains(writer)) coalescer._pendingWriters.Enqueue(writer);
+            if (coalescer._isCoalescing && !coalescer._pendingWriters.Contains(writer))
+            {
+                coalescer._pendingWriters.Enqueue(writer);
+            }
+
             return coalescer._isCoalescing;
         }
     }

@@ -72,11 +72,18 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     }
 
     private async Task SendAsync(
-        GossipPeer recipient, string host, ReadOnlyMemory<byte> message, int maxSends, CancellationToken cancellationToken)
+        GossipPeer recipient,
+        string host,
+        ReadOnlyMemory<byte> message,
+        int maxSends,
+        CancellationToken cancellationToken)
     {
         try
         {
-            if (Interlocked.Increment(ref _sends) <= maxSends) await SendOnNewConnectionAsync(recipient, host, message, cancellationToken);
+            if (Interlocked.Increment(ref _sends) <= maxSends)
+            {
+                await SendOnNewConnectionAsync(recipient, host, message, cancellationToken);
+            }
         }
         finally
         {
@@ -89,7 +96,11 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     {
         string? name = recipient.Name.Length > 0 ? recipient.Name : null;
         await using Stream connection = await PeerSocket.ConnectAsync(
-            new HostPort(host, recipient.Address.Port), options.Identity, name, PeerProtocols.PeerConnection, cancellationToken);
+            new HostPort(host, recipient.Address.Port),
+            options.Identity,
+            name,
+            PeerProtocols.PeerConnection,
+            cancellationToken);
         await connection.WriteAsync(EncodeWithHelloAndPing(message), cancellationToken);
         if (!await WaitForPongAsync(connection, cancellationToken))
         {

@@ -8,7 +8,8 @@ namespace Pinyon.Peering.Identity;
 /// </summary>
 /// <param name="localCertificate">This node's certificate.</param>
 /// <param name="authorities">The cluster's CA certificates. Empty if the cluster uses a shared secret.</param>
-internal abstract class PeerCredentials(SslStreamCertificateContext localCertificate, X509Certificate2Collection authorities)
+internal abstract class PeerCredentials(
+    SslStreamCertificateContext localCertificate, X509Certificate2Collection authorities)
 {
     public SslStreamCertificateContext LocalCertificate => localCertificate;
 

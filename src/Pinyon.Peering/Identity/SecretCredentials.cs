@@ -33,7 +33,8 @@ internal sealed class SecretCredentials : PeerCredentials
 
     public override IReadOnlyList<string> GetVerifiedNames(X509Certificate2 certificate, X509Chain chain)
     {
-        string? name = _secrets.Select(secret => secret.GetVerifiedName(certificate)).FirstOrDefault(name => name is not null);
+        string? name = _secrets.Select(secret => secret.GetVerifiedName(certificate))
+            .FirstOrDefault(name => name is not null);
         return name is not null
             ? [name]
             : throw new AuthenticationException("its certificate was not created with the cluster's secret");

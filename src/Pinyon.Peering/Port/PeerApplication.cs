@@ -79,7 +79,8 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     public async Task ProcessRequestAsync(DefaultHttpContext context)
     {
         if (context.RequestAborted.IsCancellationRequested) return;
-        BulkCallLimiter.ConnectionQuota callQuota = context.Features.GetRequiredFeature<BulkCallLimiter.ConnectionQuota>();
+        BulkCallLimiter.ConnectionQuota callQuota =
+            context.Features.GetRequiredFeature<BulkCallLimiter.ConnectionQuota>();
         callQuota.Acquire();
         try
         {

@@ -78,7 +78,8 @@ internal sealed class PeerListener : IConnectionListener
         _identity = options.Identity;
         _maxConnections = options.MaxConnections;
         _isMember = isMember;
-        _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(_maxConnections, connection => isMember(connection.RemoteEndPoint));
+        _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(
+            _maxConnections, connection => isMember(connection.RemoteEndPoint));
         _http2Connections = Channel.CreateBounded<ConnectionContext>(_maxConnections);
         _listenSocket = listenSocket ?? Listen(endpoint);
         _listenSocket.Blocking = false;
@@ -227,7 +228,10 @@ internal sealed class PeerListener : IConnectionListener
 
     private void OpenPeerConnection(PendingConnection pending)
     {
-        var connection = new ServerConnectionDriver(_context, pending.Stream, pending.InitialBytes) { RemoteEndPoint = pending.RemoteEndPoint };
+        var connection = new ServerConnectionDriver(_context, pending.Stream, pending.InitialBytes)
+        {
+            RemoteEndPoint = pending.RemoteEndPoint,
+        };
         if (_peerConnections.Admit(connection) is { } evicted) Close(evicted);
         _ = connection.Completion.ContinueWith(
             _ => _peerConnections.Release(connection),

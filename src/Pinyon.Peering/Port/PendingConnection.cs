@@ -70,7 +70,8 @@ internal sealed class PendingConnection : IDisposable
     /// Advances the handshake with the bytes that have arrived, and returns the protocol if it is now known.
     /// </summary>
     /// <exception cref="Exception">The client failed to authenticate as a member, or the connection failed.</exception>
-    public DetectedProtocol ContinueHandshake() => _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
+    public DetectedProtocol ContinueHandshake() =>
+        _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
 
     /// <summary>Closes the connection and aborts its handshake.</summary>
     public void Dispose()
@@ -93,7 +94,8 @@ internal sealed class PendingConnection : IDisposable
         _length += count;
         if (count == 0) return DetectedProtocol.Closed;
 
-        bool isIncomplete = _length < MaxHelloBytes && HelloMessage.Read(InitialBytes.Span, out _, out _) is FrameReadStatus.NeedMoreData;
+        bool isIncomplete = _length < MaxHelloBytes
+            && HelloMessage.Read(InitialBytes.Span, out _, out _) is FrameReadStatus.NeedMoreData;
         return isIncomplete ? DetectedProtocol.Unknown : DetectedProtocol.PeerConnection;
     }
 
@@ -119,7 +121,9 @@ internal sealed class PendingConnection : IDisposable
         if (!_handshake.IsCompleted) return DetectedProtocol.Unknown;
         SslStream stream = _handshake.GetAwaiter().GetResult();
         _stream.UsesExternalSignal = false;
-        return stream.NegotiatedApplicationProtocol == PeerProtocols.PeerConnection ? DetectedProtocol.PeerConnection : DetectedProtocol.Http2;
+        return stream.NegotiatedApplicationProtocol == PeerProtocols.PeerConnection
+            ? DetectedProtocol.PeerConnection
+            : DetectedProtocol.Http2;
     }
 
     private async Task<SslStream> AuthenticateAsync(PeerIdentity identity)

@@ -21,7 +21,9 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
     /// </summary>
     public const int MaxExcessResets = 20;
 
-    private readonly HashSet<int> _streamsWithoutData = []; // The IDs of the streams on which no DATA frame has arrived.
+    // The IDs of the streams on which no DATA frame has arrived.
+    private readonly HashSet<int> _streamsWithoutData = [];
+
     private int _excessResets;
 
     /// <summary>Whether this guard has closed the connection.</summary>
@@ -32,7 +34,10 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
     {
         // More streams without data than can be open at one time means that some ended without a message, which no
         // member does.
-        if (_streamsWithoutData.Add(streamId) && _streamsWithoutData.Count > BulkCallLimiter.MaxCallsPerConnection) Close();
+        if (_streamsWithoutData.Add(streamId) && _streamsWithoutData.Count > BulkCallLimiter.MaxCallsPerConnection)
+        {
+            Close();
+        }
     }
 
     /// <summary>
@@ -46,7 +51,10 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
     /// </summary>
     public void OnReset(int streamId)
     {
-        if (_streamsWithoutData.Remove(streamId) && Interlocked.Increment(ref _excessResets) >= MaxExcessResets) Close();
+        if (_streamsWithoutData.Remove(streamId) && Interlocked.Increment(ref _excessResets) >= MaxExcessResets)
+        {
+            Close();
+        }
     }
 
     /// <summary>Records that a call has completed, which offsets one suspicious cancellation.</summary>

@@ -17,7 +17,8 @@ namespace Pinyon.Peering.Port;
 /// <param name="transport">The underlying connection.</param>
 /// <param name="callQuota">The connection's quota of concurrent calls.</param>
 /// <param name="resetGuard">The guard that closes the connection if the client resets too many calls.</param>
-internal sealed class ThrottledHttp2Transport(IDuplexPipe transport, BulkCallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
+internal sealed class ThrottledHttp2Transport(
+    IDuplexPipe transport, BulkCallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;

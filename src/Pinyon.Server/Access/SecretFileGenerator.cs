@@ -27,7 +27,9 @@ internal static partial class SecretFileGenerator
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            return Path.Exists(path) ? null : exception.Message.Replace(tempPath, path, StringComparison.Ordinal).TrimEnd('.');
+            return Path.Exists(path)
+                ? null
+                : exception.Message.Replace(tempPath, path, StringComparison.Ordinal).TrimEnd('.');
         }
         finally
         {

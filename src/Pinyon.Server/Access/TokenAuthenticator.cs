@@ -24,7 +24,8 @@ internal sealed class TokenAuthenticator : IDisposable
     public TokenAuthenticator(string? file, ILogger logger, TimeProvider time) =>
         _tokens = file is null
             ? null
-            : new FileReloader<TokenList>([file], SmallFile.Load, contents => TokenList.Parse(contents[0]), logger, time);
+            : new FileReloader<TokenList>(
+                [file], SmallFile.Load, contents => TokenList.Parse(contents[0]), logger, time);
 
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool IsEnabled => _tokens is not null;

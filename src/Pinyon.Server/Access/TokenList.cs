@@ -18,7 +18,8 @@ internal sealed class TokenList
     // Tokens are 256 random bits, so a fast hash is sufficient. A name may occur twice while its token is being
     // rotated.
 
-    private const string ExpectedFormat = "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
+    private const string ExpectedFormat =
+        "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
     private const int TokenBytes = 32;
 
     /// <summary>
@@ -86,7 +87,8 @@ internal sealed class TokenList
     public static (string Token, string Line) Generate(string name, string permissions)
     {
         string token = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(TokenBytes));
-        return (token, $"{name} {permissions} {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)))}");
+        string hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
+        return (token, $"{name} {permissions} {hash}");
     }
 
     /// <summary>Returns the permissions of a bearer token, or null if the token is unknown.</summary>

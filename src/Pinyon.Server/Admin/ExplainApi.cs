@@ -18,6 +18,7 @@ internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces
     private static async Task ExplainAsync(HttpContext context, Keyspace keyspace, CacheKey key)
     {
         KeyExplanation explanation = await keyspace.ExplainAsync(key, context.RequestAborted);
-        await HttpResponses.WriteJsonAsync(context, ExplainReport.Create(explanation), ReportJsonContext.Default.ExplainReport);
+        await HttpResponses.WriteJsonAsync(
+            context, ExplainReport.Create(explanation), ReportJsonContext.Default.ExplainReport);
     }
 }

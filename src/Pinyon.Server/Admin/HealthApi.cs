@@ -17,6 +17,8 @@ internal sealed class HealthApi(Func<HealthReport> createReport, TokenAuthentica
             && granted.HasFlag(ClientPermissions.Admin);
         HealthReport fullReport = createReport();
         return HttpResponses.WriteJsonAsync(
-            context, isAdmin ? fullReport : new HealthReport(fullReport.Status), ReportJsonContext.Default.HealthReport);
+            context,
+            isAdmin ? fullReport : new HealthReport(fullReport.Status),
+            ReportJsonContext.Default.HealthReport);
     }
 }

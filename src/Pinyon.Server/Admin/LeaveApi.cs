@@ -21,12 +21,17 @@ internal sealed class LeaveApi(TokenAuthenticator access, IHostApplicationLifeti
 
     public Task HandleAsync(HttpContext context)
     {
-        if (!HttpMethods.IsPost(context.Request.Method)) return HttpResponses.WriteMethodNotAllowedAsync(context, "POST");
+        if (!HttpMethods.IsPost(context.Request.Method))
+        {
+            return HttpResponses.WriteMethodNotAllowedAsync(context, "POST");
+        }
+
         bool isLocalProgram = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
             && context.Request.Headers.Origin.Count == 0;
         return access.IsEnabled || isLocalProgram
             ? LeaveAsync(context)
-            : HttpResponses.WriteErrorAsync(context, new RequestError(StatusCodes.Status403Forbidden, LocalOnlyMessage));
+            : HttpResponses.WriteErrorAsync(
+                context, new RequestError(StatusCodes.Status403Forbidden, LocalOnlyMessage));
     }
 
     private async Task LeaveAsync(HttpContext context)

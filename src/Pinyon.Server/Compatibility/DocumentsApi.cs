@@ -44,7 +44,11 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, 
         ReadOnlyMemory<byte> text;
         while (reader.Read() && reader.TokenType is JsonTokenType.PropertyName)
         {
-            if (!JsonBodyParser.TryGetText(ref reader, json, out text)) return RequestError.BadRequest("A name is not Unicode text.");
+            if (!JsonBodyParser.TryGetText(ref reader, json, out text))
+            {
+                return RequestError.BadRequest("A name is not Unicode text.");
+            }
+
             reader.Read();
             if (text.Span.SequenceEqual("key"u8)) keyReader = reader;
             reader.Skip();
@@ -52,6 +56,7 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, 
 
         return keyReader.TokenType is JsonTokenType.String && JsonBodyParser.TryGetText(ref keyReader, json, out text)
             ? KeyPathParser.CreateKey(text, out key)
-            : RequestError.BadRequest("The object needs a field \"key\" with a string: {\"key\": \"user\", \"id\": 100}.");
+            : RequestError.BadRequest(
+                "The object needs a field \"key\" with a string: {\"key\": \"user\", \"id\": 100}.");
     }
 }

@@ -23,7 +23,8 @@ internal sealed class GeecacheApi(
     /// encoded as in a query string, so <c>+</c> means a space.
     /// </summary>
     public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } error
+        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true)
+            is { } error
             ? HttpResponses.WriteErrorAsync(context, error)
             : _value.GetAsync(context, keyspace, key);
 }

@@ -88,6 +88,7 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, Strea
         }
 
         ReadOnlySpan<byte> quote = isText ? "\""u8 : [];
-        return streaming.SendAsync(context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. ClosingBrace], isText);
+        return streaming.SendAsync(
+            context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. ClosingBrace], isText);
     }
 }

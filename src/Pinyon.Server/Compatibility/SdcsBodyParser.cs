@@ -46,16 +46,17 @@ internal static class SdcsBodyParser
         return null;
     }
 
-    private static RequestError? ValidateKey(ReadOnlyMemory<byte> key, bool isValidUnicode, int number) => key.Span switch
-    {
-        _ when !isValidUnicode => RequestError.BadRequest($"Key {number} is not Unicode text."),
-        { IsEmpty: true } => RequestError.BadRequest($"Key {number} is empty."),
-        { Length: > CacheKey.MaxLength } => RequestError.TooLarge(
-            $"A key has at most {CacheKey.MaxLength} bytes; key {number} has {key.Length}."),
-        var bytes when bytes.Contains((byte)0) => RequestError.BadRequest(
-            $"Key {number} has a NUL character, which no path can contain: it could never be read."),
-        _ => null,
-    };
+    private static RequestError? ValidateKey(ReadOnlyMemory<byte> key, bool isValidUnicode, int number) =>
+        key.Span switch
+        {
+            _ when !isValidUnicode => RequestError.BadRequest($"Key {number} is not Unicode text."),
+            { IsEmpty: true } => RequestError.BadRequest($"Key {number} is empty."),
+            { Length: > CacheKey.MaxLength } => RequestError.TooLarge(
+                $"A key has at most {CacheKey.MaxLength} bytes; key {number} has {key.Length}."),
+            var bytes when bytes.Contains((byte)0) => RequestError.BadRequest(
+                $"Key {number} has a NUL character, which no path can contain: it could never be read."),
+            _ => null,
+        };
 
     private static CacheValue ReadValue(ref Utf8JsonReader reader, ReadOnlyMemory<byte> json)
     {

@@ -10,7 +10,8 @@ namespace Pinyon.Server.Compatibility;
 /// The HTTP API that is compatible with springcache. Its endpoints accept any HTTP method, and read their parameters
 /// from the form body or the query string.
 /// </summary>
-internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
+internal sealed class SpringcacheApi(
+    Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
 {
     private const int MaxExpireMinutes = 3 * 24 * 60;
 
@@ -64,7 +65,8 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
         await HttpResponses.WriteLineAsync(context, $"set peer {name} successful");
     }
 
-    private static RequestError? ParseSetRequest(HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
+    private static RequestError? ParseSetRequest(
+        HttpRequest request, RequestBody body, out CacheKey key, out CacheValue value)
     {
         key = default;
         value = default;
@@ -87,7 +89,11 @@ internal sealed class SpringcacheApi(Keyspace keyspace, MemberList members, Requ
     private RequestError? ParsePeerName(HttpRequest request, RequestBody body, out string name)
     {
         name = "";
-        if (FormParser.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } error) return error;
+        if (FormParser.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } error)
+        {
+            return error;
+        }
+
         if (fields[0].IsEmpty) return RequestError.BadRequest(NoPeer);
         name = members.KnownNames.FirstOrDefault(known => Ascii.Equals(fields[0].Span, known), "");
         return name.Length > 0 ? null : RequestError.NotFound("No member of this cluster has that name.");

@@ -41,7 +41,8 @@ internal static class HalfCloseMiddleware
             },
             state: null);
         connection.ConnectionClosed = disconnected.Token;
-        connection.Transport = new DuplexPipe(new DeferredCompletionPipeReader(connection.Transport.Input), connection.Transport.Output);
+        connection.Transport =
+            new DuplexPipe(new DeferredCompletionPipeReader(connection.Transport.Input), connection.Transport.Output);
         await next(connection);
     }
 

@@ -56,8 +56,14 @@ internal sealed partial class HttpFrontEnd(
         HttpRoute route = routes[i];
         bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
         ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
-        ClientPermissions? granted = requiredPermissions is ClientPermissions.None ? ClientPermissions.None : access.GetPermissions(context.Request.Headers.Authorization);
-        if (granted is not { } permissions || !permissions.HasFlag(requiredPermissions)) return HttpResponses.WriteAccessDeniedAsync(context, granted, requiredPermissions);
+        ClientPermissions? granted = requiredPermissions is ClientPermissions.None
+            ? ClientPermissions.None
+            : access.GetPermissions(context.Request.Headers.Authorization);
+        if (granted is not { } permissions || !permissions.HasFlag(requiredPermissions))
+        {
+            return HttpResponses.WriteAccessDeniedAsync(context, granted, requiredPermissions);
+        }
+
         return route.IsReadOnly && !isRead
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..]);
@@ -105,11 +111,13 @@ internal sealed partial class HttpFrontEnd(
 
     private RequestError ToRequestError(HttpContext context, CacheException cacheException)
     {
-        LogLevel level = cacheException.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
-            ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
-            : LogLevel.Warning;
+        LogLevel level =
+            cacheException.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
+                ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
+                : LogLevel.Warning;
         LogFailed(logger, level, context.Request.Method, cacheException.Message);
-        return new RequestError(HttpResponses.GetStatusCode(cacheException.Failure), HttpResponses.GetReason(cacheException.Failure));
+        return new RequestError(
+            HttpResponses.GetStatusCode(cacheException.Failure), HttpResponses.GetReason(cacheException.Failure));
     }
 
     [LoggerMessage(1, LogLevel.Error, "A {Method} request failed unexpectedly.")]

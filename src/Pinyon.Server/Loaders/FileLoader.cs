@@ -20,7 +20,8 @@ internal sealed class FileLoader(string directory, long maxBytes)
     // This method runs on one of the group's dedicated load threads, and keeps its permit for as long as a slow disk
     // takes.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
-        ValueTask.FromResult(TryResolvePath(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
+        ValueTask.FromResult(
+            TryResolvePath(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
 
     private LoadResult Load(string path, CancellationToken cancellationToken)
     {

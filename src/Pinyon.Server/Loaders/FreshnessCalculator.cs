@@ -42,10 +42,13 @@ internal static class FreshnessCalculator
     public static TimeSpan? GetRemainingLifetime(HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
     {
         var control = CacheControlDirectives.Parse(GetRawValues(response.Headers, "Cache-Control"));
-        bool varies = GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
+        bool varies =
+            GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
         if (varies || UncacheableDirectives.Any(control.Contains)) return TimeSpan.Zero;
 
-        DateTimeOffset date = GetRawValues(response.Headers, "Date") is [{ } text] ? ParseDate(text) ?? received : received;
+        DateTimeOffset date = GetRawValues(response.Headers, "Date") is [{ } text]
+            ? ParseDate(text) ?? received
+            : received;
         TimeSpan? lifetime = GetLifetime(response, control, date);
         if (lifetime is null) return null;
 
@@ -55,7 +58,8 @@ internal static class FreshnessCalculator
         return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
     }
 
-    private static TimeSpan? GetLifetime(HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset date)
+    private static TimeSpan? GetLifetime(
+        HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset date)
     {
         if (control.Contains("s-maxage")) return ParseSeconds(control["s-maxage"]);
         if (control.Contains("max-age")) return ParseSeconds(control["max-age"]);

@@ -73,7 +73,8 @@ internal sealed class HttpLoader : IDisposable
         {
             using HttpResponseMessage response = await _client.GetAsync(
                 address, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-            TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
+            TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(
+                response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
             return response.StatusCode switch
             {
                 HttpStatusCode.OK => WithLifetime(await ReadBodyAsync(response, cancellationToken), lifetime),
@@ -105,7 +106,8 @@ internal sealed class HttpLoader : IDisposable
         }
 
         await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        using var bytes = new MemoryStream((int)Math.Min(response.Content.Headers.ContentLength ?? 0, MaxInitialBufferSize));
+        using var bytes =
+            new MemoryStream((int)Math.Min(response.Content.Headers.ContentLength ?? 0, MaxInitialBufferSize));
         byte[] chunk = new byte[16 << 10];
         for (int read; (read = await body.ReadAsync(chunk, cancellationToken)) > 0;)
         {

@@ -8,7 +8,8 @@ namespace Pinyon.Server.Loaders;
 /// </summary>
 internal sealed class OriginUrlTemplate
 {
-    public const string ExpectedFormat = "a URL such as https://origin.example/users/{key}, with {key} once after the host";
+    public const string ExpectedFormat =
+        "a URL such as https://origin.example/users/{key}, with {key} once after the host";
 
     private const string KeyPlaceholder = "{key}";
 

@@ -23,7 +23,11 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     public ILogger CreateLogger(string categoryName)
     {
         ILogger logger = inner.CreateLogger(categoryName);
-        if (!Array.Exists(CategoryPrefixes, prefix => categoryName.StartsWith(prefix, StringComparison.Ordinal))) return logger;
+        if (!Array.Exists(CategoryPrefixes, prefix => categoryName.StartsWith(prefix, StringComparison.Ordinal)))
+        {
+            return logger;
+        }
+
         var limited = new RateLimitedLogger(logger, time);
         _loggers.Add(limited);
         return limited;

@@ -20,7 +20,8 @@ internal sealed class TextLogFormatter(TimeProvider time) : ConsoleFormatter(For
             ? ""
             : $"{logEntry.Category}: ";
         string exceptionText = logEntry.Exception is { } exception ? $" {exception}" : "";
-        string line = $"{time.GetUtcNow():HH:mm:ss.fff} {GetLevelPrefix(logEntry.LogLevel)}{category}{message}{exceptionText}";
+        string line =
+            $"{time.GetUtcNow():HH:mm:ss.fff} {GetLevelPrefix(logEntry.LogLevel)}{category}{message}{exceptionText}";
         textWriter.Write(ControlCharacters.Escape(line.ReplaceLineEndings(" ")));
         textWriter.Write('\n');
     }

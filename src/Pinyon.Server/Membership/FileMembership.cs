@@ -92,7 +92,11 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     /// </summary>
     private bool HasSettled(Parsed<byte[]> content)
     {
-        if (_lastContent is { } last && IsSame(content, last)) return _time.GetElapsedTime(_unchangedSince) >= SettleTime;
+        if (_lastContent is { } last && IsSame(content, last))
+        {
+            return _time.GetElapsedTime(_unchangedSince) >= SettleTime;
+        }
+
         _lastContent = content;
         _unchangedSince = _time.GetTimestamp();
         return false;
@@ -106,7 +110,11 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     private bool ReportErrors(ImmutableArray<string> problems)
     {
         string errors = string.Join("; ", problems);
-        if (errors != _lastErrors && errors.Length > 0) LogInvalidFile(_logger, "--members-file", errors);
+        if (errors != _lastErrors && errors.Length > 0)
+        {
+            LogInvalidFile(_logger, "--members-file", errors);
+        }
+
         _lastErrors = errors;
         return errors.Length == 0;
     }

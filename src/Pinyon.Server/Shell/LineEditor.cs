@@ -17,9 +17,11 @@ internal sealed class LineEditor
     /// <summary>The part of the current line from the cursor to the end.</summary>
     public string Right { get; private set; } = "";
 
-    private int PreviousCharacterLength => Left is [.., _, var last] && char.IsLowSurrogate(last) ? 2 : Math.Min(1, Left.Length);
+    private int PreviousCharacterLength =>
+        Left is [.., _, var last] && char.IsLowSurrogate(last) ? 2 : Math.Min(1, Left.Length);
 
-    private int NextCharacterLength => Right is [var next, _, ..] && char.IsHighSurrogate(next) ? 2 : Math.Min(1, Right.Length);
+    private int NextCharacterLength =>
+        Right is [var next, _, ..] && char.IsHighSurrogate(next) ? 2 : Math.Min(1, Right.Length);
 
     public void HandleKey(ConsoleKeyInfo key) => (Left, Right) = (key.Key, key.Modifiers) switch
     {

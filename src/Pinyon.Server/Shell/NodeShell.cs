@@ -12,7 +12,9 @@ internal sealed class NodeShell(
     // Run on another thread and stop waiting on cancellation. A terminal write blocks while nobody reads the output,
     // and that must not prevent the server from stopping.
     public Task RunAsync(CancellationToken cancellationToken) => Task
-        .WhenAll(Task.Run(() => RunCommandLoopAsync(cancellationToken), cancellationToken), RunHeartbeatLoopAsync(cancellationToken))
+        .WhenAll(
+            Task.Run(() => RunCommandLoopAsync(cancellationToken), cancellationToken),
+            RunHeartbeatLoopAsync(cancellationToken))
         .WaitAsync(cancellationToken);
 
     private async Task RunCommandLoopAsync(CancellationToken cancellationToken)

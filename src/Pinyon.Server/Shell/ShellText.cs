@@ -36,6 +36,7 @@ internal static class ShellText
         await using Stream? stream = entry.Stream;
         if (stream is null) entry.Value[..start.Length].CopyTo(start);
         else await stream.ReadExactlyAsync(start, cancellationToken);
-        return Encoding.UTF8.GetString(start) + (entry.Length > MaxDisplayedBytes ? $"… ({entry.Length:N0} bytes)" : "");
+        return Encoding.UTF8.GetString(start)
+            + (entry.Length > MaxDisplayedBytes ? $"… ({entry.Length:N0} bytes)" : "");
     }
 }

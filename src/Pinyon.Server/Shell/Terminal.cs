@@ -152,7 +152,9 @@ internal sealed class Terminal : TextWriter
     {
         string left = _prompt + _editor.Left;
         int start = left.Length;
-        for (int freeColumns = Console.WindowWidth is > 0 and int width ? width : 80; start > 0 && freeColumns > 2; start--)
+        for (int freeColumns = Console.WindowWidth is > 0 and int width ? width : 80;
+            start > 0 && freeColumns > 2;
+            start--)
         {
             freeColumns -= char.IsAscii(left[start - 1]) ? 1 : 2;
         }

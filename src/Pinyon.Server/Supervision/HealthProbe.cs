@@ -30,7 +30,9 @@ internal static class HealthProbe
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
         {
-            string reason = exception is HttpRequestException ? exception.Message : $"no response in {RequestTimeout.TotalSeconds} s";
+            string reason = exception is HttpRequestException
+                ? exception.Message
+                : $"no response in {RequestTimeout.TotalSeconds} s";
             await output.WriteLineAsync($"No node is ready at {healthUrl}: {reason.TrimEnd('.')}.");
             return false;
         }

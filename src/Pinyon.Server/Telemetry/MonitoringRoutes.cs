@@ -17,11 +17,16 @@ internal static class MonitoringRoutes
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var time = services.GetRequiredService<TimeProvider>();
         var health = new NodeHealthCheck(node, lifetime);
-        var metrics = new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
+        var metrics =
+            new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
         var dashboard = new DashboardApi(node, health, time, MayRemove);
         return
         [
-            new("healthz/live", NodeHealthCheck.HandleLivenessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+            new("healthz/live", NodeHealthCheck.HandleLivenessAsync)
+            {
+                IsReadOnly = true,
+                Access = RouteAccess.Anonymous,
+            },
             new("healthz/ready", health.HandleReadinessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
             new("metrics", metrics.HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
             new("ui/api/state", dashboard.HandleStateAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
@@ -31,7 +36,9 @@ internal static class MonitoringRoutes
         ];
 
         ValueTask<bool> MayRemove(HttpContext context) => new(
-            access.IsEnabled && access.GetPermissions(context.Request.Headers.Authorization)?.HasFlag(ClientPermissions.Write) is true);
+            access.IsEnabled
+                && access.GetPermissions(context.Request.Headers.Authorization)?.HasFlag(ClientPermissions.Write)
+                    is true);
     }
 
     private static Task SendFileAsync(HttpContext context, ReadOnlySpan<char> path)

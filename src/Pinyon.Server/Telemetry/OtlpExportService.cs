@@ -14,7 +14,8 @@ namespace Pinyon.Server.Telemetry;
 /// Exports metrics, traces and logs to an OpenTelemetry collector over OTLP. If no collector is configured, the
 /// OpenTelemetry SDK is never loaded.
 /// </summary>
-internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeName, ILogger logger) : IHostedService, IDisposable
+internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeName, ILogger logger)
+    : IHostedService, IDisposable
 {
     private const int MetricsIntervalMilliseconds = 15_000;
 
@@ -35,13 +36,15 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
         {
             logs.IncludeFormattedMessage = true;
             logs.SetResourceBuilder(CreateResource(nodeName));
-            logs.AddProcessor(_ => new BatchLogRecordExportProcessor(new OtlpLogExporter(CreateExporterOptions(otlp, "logs"))));
+            logs.AddProcessor(
+                _ => new BatchLogRecordExportProcessor(new OtlpLogExporter(CreateExporterOptions(otlp, "logs"))));
         });
     }
 
     public Task StartAsync(CancellationToken cancellationToken)
     {
-        var exporter = new FailureReportingExporter(CreateExporterOptions(otlp, "metrics"), () => LogFailed(logger, otlp.Collector));
+        var exporter = new FailureReportingExporter(
+            CreateExporterOptions(otlp, "metrics"), () => LogFailed(logger, otlp.Collector));
         int interval = ReadEnvironmentMilliseconds("OTEL_METRIC_EXPORT_INTERVAL") ?? MetricsIntervalMilliseconds;
         _metrics = Sdk.CreateMeterProviderBuilder()
             .SetResourceBuilder(CreateResource(nodeName))
@@ -52,7 +55,8 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
             .SetResourceBuilder(CreateResource(nodeName))
             .AddSource(NodeMeter.Name, RequestTracing.SourceName)
             .SetSampler(new ParentBasedSampler(new RequestSampler(new TraceIdRatioBasedSampler(otlp.TraceSampleRatio))))
-            .AddProcessor(new BatchActivityExportProcessor(new OtlpTraceExporter(CreateExporterOptions(otlp, "traces"))))
+            .AddProcessor(
+                new BatchActivityExportProcessor(new OtlpTraceExporter(CreateExporterOptions(otlp, "traces"))))
             .Build();
         return Task.CompletedTask;
     }
@@ -106,7 +110,8 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
     /// A metric exporter that invokes a callback on the first failed export of each outage. The OpenTelemetry SDK does
     /// not report such failures itself.
     /// </summary>
-    private sealed class FailureReportingExporter(OtlpExporterOptions options, Action onFailure) : OtlpMetricExporter(options)
+    private sealed class FailureReportingExporter(OtlpExporterOptions options, Action onFailure)
+        : OtlpMetricExporter(options)
     {
         private ExportResult _lastResult = ExportResult.Success;
 

@@ -25,7 +25,8 @@ internal static class RequestTracing
     private static async Task HandleWithSpanAsync(HttpRoute route, HttpContext context, string path)
     {
         HttpRequest request = context.Request;
-        _ = ActivityContext.TryParse(request.Headers.TraceParent, null, isRemote: true, out ActivityContext parentContext);
+        _ = ActivityContext.TryParse(
+            request.Headers.TraceParent, null, isRemote: true, out ActivityContext parentContext);
         string method = request.Method is "GET" or "HEAD" or "POST" or "PUT" or "DELETE" ? request.Method : "_OTHER";
         using Activity? span = Source.StartActivity($"{method} /{route.Path}", ActivityKind.Server, parentContext);
         span?.SetTag("http.request.method", method);

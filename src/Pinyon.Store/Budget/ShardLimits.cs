@@ -70,7 +70,9 @@ internal readonly record struct ShardLimits(
     /// tables can grow within the budget.
     /// </summary>
     public long ExpectedEntries =>
-        MaxEntries > 0 ? Math.Min(MaxEntries, BudgetBytes / SmallEntryBytes) : Math.Max(1, BudgetBytes / TypicalEntryBytes);
+        MaxEntries > 0
+            ? Math.Min(MaxEntries, BudgetBytes / SmallEntryBytes)
+            : Math.Max(1, BudgetBytes / TypicalEntryBytes);
 
     public int PageCount => (int)((BudgetBytes - FixedBytes) / PageBytes);
 
@@ -90,6 +92,8 @@ internal readonly record struct ShardLimits(
     {
         if (FixedBytes >= BudgetBytes) return false;
         var classes = new SizeClasses(PageBytes, PageCount);
-        return EntryShape.Create(keyLength, valueLength, AllSections, classes).PlanBlocks(classes).FitsInEmptyShard(PageCount);
+        return EntryShape.Create(keyLength, valueLength, AllSections, classes)
+            .PlanBlocks(classes)
+            .FitsInEmptyShard(PageCount);
     }
 }

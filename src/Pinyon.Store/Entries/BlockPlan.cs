@@ -27,7 +27,8 @@ internal readonly record struct BlockPlan(int SizeClass, int InlineBytes, int Qu
 
     /// <summary>Returns the total size of the plan's blocks, in bytes.</summary>
     public long GetTotalBytes(SizeClasses classes) =>
-        classes.GetBlockBytes(SizeClass) + (long)QuarterSegments * classes.MaxBlockBytes + (long)FullSegments * classes.PageBytes;
+        classes.GetBlockBytes(SizeClass) + (long)QuarterSegments * classes.MaxBlockBytes
+        + (long)FullSegments * classes.PageBytes;
 
     /// <summary>Returns whether the entry and an otherwise empty index fit in the given number of pages.</summary>
     public bool FitsInEmptyShard(int pages) => FullSegments + (QuarterSegments + 3) / 4 + OverheadPages <= pages;

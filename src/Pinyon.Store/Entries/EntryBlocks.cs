@@ -21,7 +21,8 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         ref uint link = ref entries.FirstSegment(entry);
         for (int i = 0; i < plan.FullSegments + plan.QuarterSegments; i++)
         {
-            uint segment = allocator.Allocate(i < plan.FullSegments ? allocator.Classes.FullSegmentClass : allocator.Classes.QuarterSegmentClass);
+            uint segment = allocator.Allocate(
+                i < plan.FullSegments ? allocator.Classes.FullSegmentClass : allocator.Classes.QuarterSegmentClass);
             link = segment;
             entries.PreviousSegment(segment) = previous;
             previous = segment;
@@ -52,7 +53,9 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
     public void Free(uint entry)
     {
         uint header = entries.Header(entry);
-        uint segment = (EntryMemory.GetState(header) & EntryLayout.ExtendedSection) != 0 ? entries.FirstSegment(entry) : 0;
+        uint segment = (EntryMemory.GetState(header) & EntryLayout.ExtendedSection) != 0
+            ? entries.FirstSegment(entry)
+            : 0;
         allocator.Free(entry);
         while (segment != 0)
         {
@@ -97,8 +100,15 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
     {
         uint to = Copy(from);
         uint previous = entries.PreviousSegment(to);
-        if (allocator.GetSizeClass(previous) >= allocator.Classes.QuarterSegmentClass) entries.NextSegment(previous) = to;
-        else entries.FirstSegment(previous) = to;
+        if (allocator.GetSizeClass(previous) >= allocator.Classes.QuarterSegmentClass)
+        {
+            entries.NextSegment(previous) = to;
+        }
+        else
+        {
+            entries.FirstSegment(previous) = to;
+        }
+
         uint next = entries.NextSegment(to);
         if (next != 0) entries.PreviousSegment(next) = to;
         allocator.Free(from);

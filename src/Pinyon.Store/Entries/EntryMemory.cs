@@ -65,7 +65,8 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
 
     public ref uint NextSegment(uint segment) => ref *(uint*)GetAddress(segment);
 
-    public ref uint PreviousSegment(uint segment) => ref *(uint*)(GetAddress(segment) + EntryLayout.PreviousSegmentOffset);
+    public ref uint PreviousSegment(uint segment) =>
+        ref *(uint*)(GetAddress(segment) + EntryLayout.PreviousSegmentOffset);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static int GetState(uint header) => (int)(header >> EntryLayout.StateShift) & EntryLayout.StateMask;
@@ -210,7 +211,11 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
             *(uint*)(start + EntryLayout.SectionsOffset + EntryLayout.ExtendedKeyLengthOffset) = (uint)shape.KeyLength;
         }
 
-        if (shape.Has(EntryLayout.TimerSection)) Unsafe.WriteUnaligned(GetSection(entry, EntryLayout.TimerSection), expirationTime);
+        if (shape.Has(EntryLayout.TimerSection))
+        {
+            Unsafe.WriteUnaligned(GetSection(entry, EntryLayout.TimerSection), expirationTime);
+        }
+
         if (shape.Has(EntryLayout.IdleSection)) WriteIdle(entry, options.ExpiresAt, options.TimeToIdle);
         if (shape.Has(EntryLayout.FlagsSection)) *(uint*)GetSection(entry, EntryLayout.FlagsSection) = options.Flags;
     }
@@ -262,7 +267,11 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
 
         bool mark = shape.Has(EntryLayout.MarkedBit);
         bool isTombstone = shape.Has(EntryLayout.TombstoneBit);
-        return new(shape.ValueLength, version, flags, expiresAt, timeToIdle) { IsMarked = mark, IsTombstone = isTombstone };
+        return new(shape.ValueLength, version, flags, expiresAt, timeToIdle)
+        {
+            IsMarked = mark,
+            IsTombstone = isTombstone,
+        };
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

@@ -36,7 +36,11 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     public static EntryShape Create(int keyLength, int valueLength, scoped in WriteOptions options, SizeClasses classes)
     {
         int state = 0;
-        if (keyLength > EntryLayout.MaxCompactKeyLength || valueLength > EntryLayout.MaxCompactValueLength) state |= EntryLayout.ExtendedSection;
+        if (keyLength > EntryLayout.MaxCompactKeyLength || valueLength > EntryLayout.MaxCompactValueLength)
+        {
+            state |= EntryLayout.ExtendedSection;
+        }
+
         if (options.ExpiresAt != 0 || options.TimeToIdle != 0) state |= EntryLayout.TimerSection;
         if (options.TimeToIdle != 0) state |= EntryLayout.IdleSection;
         if (options.Flags != 0) state |= EntryLayout.FlagsSection;
@@ -54,7 +58,10 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     {
         int offset = PayloadOffset;
         int payload = PayloadLength;
-        if (offset + payload <= classes.MaxBlockBytes) return new(classes.GetEntryClass(offset + payload), payload, 0, 0);
+        if (offset + payload <= classes.MaxBlockBytes)
+        {
+            return new(classes.GetEntryClass(offset + payload), payload, 0, 0);
+        }
 
         int perPage = GetFullSegmentCapacity(classes);
         int perQuarter = GetQuarterSegmentCapacity(classes);

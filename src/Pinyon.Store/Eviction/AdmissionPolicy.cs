@@ -36,7 +36,13 @@ internal struct AdmissionPolicy
     public AdmissionDecision Decide(int candidateFrequency, int victimFrequency)
     {
         if (candidateFrequency > victimFrequency) return AdmissionDecision.Admit;
-        if (!IsStrict) return candidateFrequency == FrequencySketch.MaxFrequency ? AdmissionDecision.Admit : AdmissionDecision.Reject;
+        if (!IsStrict)
+        {
+            return candidateFrequency == FrequencySketch.MaxFrequency
+                ? AdmissionDecision.Admit
+                : AdmissionDecision.Reject;
+        }
+
         if (candidateFrequency < MinFrequencyToAge) return AdmissionDecision.Reject;
 
         _rejectionsUntilAging--;

@@ -17,9 +17,9 @@ internal sealed unsafe class FrequencySketch
     // halves all counters of the next block. This keeps the sketch about equally full for any number of distinct keys,
     // avoids a pause to halve the whole sketch, and halves both counters of a key together.
     //
-    // A maximum of three is enough, because AdmissionPolicy does not distinguish higher frequencies, and smaller counters
-    // allow more counters. On the benchmark traces, 2-bit counters beat 4-bit counters at every size, even with
-    // unlimited memory.
+    // A maximum of three is enough, because AdmissionPolicy does not distinguish higher frequencies, and smaller
+    // counters allow more counters. On the benchmark traces, 2-bit counters beat 4-bit counters at every size, even
+    // with unlimited memory.
     //
     // A key's block index is its fingerprint scaled to the number of blocks, so a larger sketch can inherit the counts:
     // each new block covers part of one or two old blocks, and takes the maximum of their counters. Each sketch has its
@@ -149,7 +149,8 @@ internal sealed unsafe class FrequencySketch
         return (highA | highB) << 1 | (low & LowBits);
     }
 
-    private ulong* GetBlock(uint fingerprint) => _words + (nuint)(((ulong)fingerprint * _blockCount) >> 32) * WordsPerBlock;
+    private ulong* GetBlock(uint fingerprint) =>
+        _words + (nuint)(((ulong)fingerprint * _blockCount) >> 32) * WordsPerBlock;
 
     private void AgeNextBlock()
     {

@@ -213,7 +213,8 @@ internal sealed class GhostQueue
         for (int cell = bucket; cell < bucket + CellsPerBucket; cell++)
         {
             uint fingerprint = _ring[DecodeRingIndex(cell)];
-            int other = FindFreeCell(FirstBucket(fingerprint) == bucket ? SecondBucket(fingerprint) : FirstBucket(fingerprint));
+            int other =
+                FindFreeCell(FirstBucket(fingerprint) == bucket ? SecondBucket(fingerprint) : FirstBucket(fingerprint));
             if (other < 0) continue;
             _cells[other] = _cells[cell];
             return cell;

@@ -64,7 +64,11 @@ internal sealed class KeySampler
         double expected = GetExpectedSampleSize(entries, _firstBand);
         if (expected <= maxSampled && (_firstBand == 0 || expected > maxSampled / 2.0)) return;
         _firstBand = 0;
-        while (_firstBand < _keysPerBand.Length - 1 && GetExpectedSampleSize(entries, _firstBand) > maxSampled) _firstBand++;
+        while (_firstBand < _keysPerBand.Length - 1 && GetExpectedSampleSize(entries, _firstBand) > maxSampled)
+        {
+            _firstBand++;
+        }
+
         _threshold = GetThreshold(_firstBand);
         _sampledKeys = _keysPerBand.AsSpan(_firstBand).ToArray().Sum(count => (long)count);
     }
@@ -74,7 +78,9 @@ internal sealed class KeySampler
     /// the current sampling rate.
     /// </summary>
     public int ScaleCapacity(long entries) =>
-        (int)(_cachedKeys < MinKeysForMeasuredRate ? GetExpectedSampleSize(entries, _firstBand) : (double)entries * _sampledKeys / _cachedKeys);
+        (int)(_cachedKeys < MinKeysForMeasuredRate
+            ? GetExpectedSampleSize(entries, _firstBand)
+            : (double)entries * _sampledKeys / _cachedKeys);
 
     private static double GetExpectedSampleSize(long entries, int firstBand) =>
         entries * (GetThreshold(firstBand) / (double)(1L << 32));

@@ -45,7 +45,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     /// The estimated number of entries. The stamp table grows if the estimate is too low.
     /// </param>
     /// <param name="settings">The size of the old sublist and the minimum age for promotion.</param>
-    public MidpointLruPolicy(PolicyEntryAccessor entries, long capacity, long expectedEntries, MidpointSettings settings)
+    public MidpointLruPolicy(
+        PolicyEntryAccessor entries, long capacity, long expectedEntries, MidpointSettings settings)
     {
         _entries = entries;
         _settings = settings;

@@ -61,7 +61,8 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
         for (int i = 0; i < PositionsPerSweep; i++)
         {
             if (_hand >= _stamps.Capacity) _hand = 0;
-            if (!_stamps.TryGetAt(_hand, out uint entry, out uint stamp) || !IsObsolete(stamp, now, evictions, maxDrift))
+            if (!_stamps.TryGetAt(_hand, out uint entry, out uint stamp)
+                || !IsObsolete(stamp, now, evictions, maxDrift))
             {
                 _hand++;
             }
@@ -92,7 +93,8 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
 
     private static uint GetElapsed(uint stamp, long clock) => (((uint)clock << 1) - (stamp & ~MovedBit)) >> 1;
 
-    private bool IsOldEnough(uint stamp, long now) => IsMoved(stamp) || GetElapsed(stamp, now) >= _promotionMilliseconds;
+    private bool IsOldEnough(uint stamp, long now) =>
+        IsMoved(stamp) || GetElapsed(stamp, now) >= _promotionMilliseconds;
 
     private bool IsObsolete(uint stamp, long now, long evictions, int maxDrift) =>
         IsMoved(stamp) ? GetElapsed(stamp, evictions) > maxDrift : IsOldEnough(stamp, now);

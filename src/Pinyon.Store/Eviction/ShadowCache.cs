@@ -49,7 +49,11 @@ internal sealed class ShadowCache
         _chain = new ushort[nodes];
         _states = new byte[nodes];
         _heads = new ushort[BitOperations.RoundUpToPowerOf2((uint)maxCapacity)];
-        for (int queue = 0; queue < QueueCount; queue++) _previous[GetSentinel(queue)] = _next[GetSentinel(queue)] = GetSentinel(queue);
+        for (int queue = 0; queue < QueueCount; queue++)
+        {
+            _previous[GetSentinel(queue)] = _next[GetSentinel(queue)] = GetSentinel(queue);
+        }
+
         for (int node = 1; node <= _nodeCapacity; node++) Free(node);
     }
 
@@ -103,7 +107,8 @@ internal sealed class ShadowCache
 
     private int GetBack(int queue) => _previous[GetSentinel(queue)];
 
-    private ref ushort GetChainHead(uint fingerprint) => ref _heads[(fingerprint * 0x85EB_CA6B) >> 7 & (uint)(_heads.Length - 1)];
+    private ref ushort GetChainHead(uint fingerprint) =>
+        ref _heads[(fingerprint * 0x85EB_CA6B) >> 7 & (uint)(_heads.Length - 1)];
 
     private int Find(uint fingerprint)
     {

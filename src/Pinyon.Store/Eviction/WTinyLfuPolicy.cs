@@ -128,7 +128,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         RecordRequest(fingerprint);
         _tuner.OnAdded(fingerprint);
         _sketch.EnsureCapacity(Count + 1);
-        _entries.SetBits(entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
+        _entries.SetBits(
+            entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
         _window.PushFront(entry);
         Rebalance();
     }
@@ -253,7 +254,9 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private void Tune()
     {
         // Estimate the capacity in entries from the average charge of the current entries.
-        long entryCapacity = Count < MinEntriesForAverage ? _expectedEntries : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
+        long entryCapacity = Count < MinEntriesForAverage
+            ? _expectedEntries
+            : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
         _requestsUntilTuning = Math.Max(Math.Min(entryCapacity, Count) / 4, 16);
         _tuner.Resize(entryCapacity);
         _tuner.Tune();

@@ -68,8 +68,11 @@ internal sealed class WTinyLfuTuner
     /// </param>
     public WTinyLfuTuner(long entries, long capacity)
     {
-        long affordable = capacity > entries ? capacity / MemoryDivisor / (BytesPerEntry * Configurations.Length) : MaxShadowEntries;
-        _maxShadowCapacity = (int)Math.Min(Math.Max(entries, 1), Math.Clamp(affordable, MinShadowEntries, MaxShadowEntries));
+        long affordable = capacity > entries
+            ? capacity / MemoryDivisor / (BytesPerEntry * Configurations.Length)
+            : MaxShadowEntries;
+        _maxShadowCapacity =
+            (int)Math.Min(Math.Max(entries, 1), Math.Clamp(affordable, MinShadowEntries, MaxShadowEntries));
         _shadows = [.. Configurations.Select(setting => new ShadowCache(_maxShadowCapacity, setting))];
         _sketch = new FrequencySketch(_maxShadowCapacity, EntriesPerBlock);
         Bytes = _shadows.Sum(shadow => shadow.Bytes) + _sketch.Bytes;
@@ -92,7 +95,11 @@ internal sealed class WTinyLfuTuner
     public void Resize(long entries)
     {
         // When sampling, aim for 7/8 of the shadow capacity, because the sample may contain more keys than expected.
-        _sampler.AdjustRate(entries, entries <= _maxShadowCapacity ? _maxShadowCapacity : Math.Max(_maxShadowCapacity * TargetFillEighths / 8, 1));
+        _sampler.AdjustRate(
+            entries,
+            entries <= _maxShadowCapacity
+                ? _maxShadowCapacity
+                : Math.Max(_maxShadowCapacity * TargetFillEighths / 8, 1));
         int scaled = _sampler.ScaleCapacity(entries);
         foreach (ShadowCache shadow in _shadows) shadow.Capacity = scaled;
     }
@@ -132,7 +139,10 @@ internal sealed class WTinyLfuTuner
         }
 
         double distance = Configurations[_target].WindowFraction - Parameters.WindowFraction;
-        Parameters = Configurations[_target] with { WindowFraction = Parameters.WindowFraction + Math.Clamp(distance, -step, step) };
+        Parameters = Configurations[_target] with
+        {
+            WindowFraction = Parameters.WindowFraction + Math.Clamp(distance, -step, step),
+        };
     }
 
     /// <summary>

@@ -156,7 +156,8 @@ internal sealed class TimerWheel(EntryMemory entries)
             int shift = level * DigitBits;
             // A mask of the bits of this level's digit and all lower digits. At the top level, all bits are set.
             ulong lowerDigitsMask = ((ulong)BucketsPerLevel << shift) - 1;
-            ulong start = (_time & ~lowerDigitsMask) | ((ulong)BitOperations.TrailingZeroCount(_occupied[level]) << shift);
+            ulong start =
+                (_time & ~lowerDigitsMask) | ((ulong)BitOperations.TrailingZeroCount(_occupied[level]) << shift);
             if (start < first.Start) first = (level, start);
         }
 

@@ -111,7 +111,8 @@ internal sealed unsafe class EntryIndex
     {
         if (!Sse.IsSupported) return;
         ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
-        new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift)).Prefetch(hash);
+        new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift))
+            .Prefetch(hash);
         if (_entries.IsInRange(entry)) Sse.Prefetch0(_entries.GetAddress(entry));
     }
 
@@ -359,7 +360,11 @@ internal sealed unsafe class EntryIndex
     private ulong FindHashInGroup(uint group, int buckets)
     {
         Span<uint> references = stackalloc uint[BucketGroup.MaxEntries];
-        if (new BucketGroup(_entries.GetAddress(group), buckets).CopyTo(references) > 0) return _entries.ComputeHash(references[0]);
+        if (new BucketGroup(_entries.GetAddress(group), buckets).CopyTo(references) > 0)
+        {
+            return _entries.ComputeHash(references[0]);
+        }
+
         ulong index = 0;
         while ((uint)_directory[index] != group) index++;
         return index << 1 << (63 - _depth) >> _shardBits;

@@ -25,8 +25,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     // release their memory to the operating system. The page limit applies to used and warm pages together, because
     // both occupy physical memory.
     //
-    // The allocator never evicts. SpaceReclaimer computes the pages that a write needs, and evicts entries before the write
-    // allocates.
+    // The allocator never evicts. SpaceReclaimer computes the pages that a write needs, and evicts entries before the
+    // write allocates.
     //
     // Compaction frees a sparsely used page by moving its blocks to other pages of the same size class. The shard
     // compacts when it needs a page and none is left, or earlier if more than 1/32 of the bytes in used pages are free.
@@ -156,7 +156,9 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         const int MaxPagesExamined = 64;
         int best = 0;
         int remaining = MaxPagesExamined;
-        for (int page = _classes[sizeClass].LastPage; page != 0 && remaining > 0; page = _pages[page].Previous, remaining--)
+        for (int page = _classes[sizeClass].LastPage;
+            page != 0 && remaining > 0;
+            page = _pages[page].Previous, remaining--)
         {
             if (_pages[page].PinCount > 0) continue;
             if (best == 0 || _pages[page].UsedBlocks < _pages[best].UsedBlocks) best = page;
@@ -269,7 +271,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         return best;
     }
 
-    private double GetFreePageEquivalent(int sizeClass) => (double)_classes[sizeClass].FreeBlocks / classes.GetBlocksPerPage(sizeClass);
+    private double GetFreePageEquivalent(int sizeClass) =>
+        (double)_classes[sizeClass].FreeBlocks / classes.GetBlocksPerPage(sizeClass);
 
     private void AdjustFreeBlocks(int sizeClass, int delta)
     {

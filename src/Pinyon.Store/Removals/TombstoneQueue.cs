@@ -75,7 +75,11 @@ internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWaterm
     {
         HashSet<uint> seen = [];
         _queue.CheckConsistency(seen, errors);
-        if (_queue.TotalCharge > maxBytes) errors.Add($"tombstones use {_queue.TotalCharge} bytes, more than {maxBytes}");
+        if (_queue.TotalCharge > maxBytes)
+        {
+            errors.Add($"tombstones use {_queue.TotalCharge} bytes, more than {maxBytes}");
+        }
+
         if (!seen.All(entries.IsTombstone)) errors.Add("the tombstone queue contains a live entry");
         return seen;
     }

@@ -183,8 +183,14 @@ internal sealed unsafe class EntryRegistry : IDisposable
         _sequence.EndWrite();
         ScheduleExpiration(replacement);
         Policy.Move(entry, replacement);
-        if (((IEntryPropertySource)_charge).GetCharge(replacement) != charge) Policy.Resize(replacement, charge, hash, now);
-        else Policy.RecordHit(replacement, hash, now);
+        if (((IEntryPropertySource)_charge).GetCharge(replacement) != charge)
+        {
+            Policy.Resize(replacement, charge, hash, now);
+        }
+        else
+        {
+            Policy.RecordHit(replacement, hash, now);
+        }
     }
 
     /// <summary>

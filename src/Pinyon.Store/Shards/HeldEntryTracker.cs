@@ -14,7 +14,8 @@ namespace Pinyon.Store.Shards;
 /// The maximum total size of held entries in this shard, in bytes, which leaves space for other writes. A single held
 /// entry may exceed it.
 /// </param>
-internal sealed class HeldEntryTracker(EntryBlocks blocks, ChargeCalculator charge, SharedShardState shared, long maxBytes)
+internal sealed class HeldEntryTracker(
+    EntryBlocks blocks, ChargeCalculator charge, SharedShardState shared, long maxBytes)
 {
     // An uncommitted entry has memory but is not in the index yet. A pinned entry is in the index until it is evicted,
     // removed or replaced. From then on it is detached: new readers cannot find it, but its blocks are freed only when

@@ -34,7 +34,8 @@ internal sealed class LargeValueAccessor(
 
             uint entry = writer.AllocateUncommitted(key, (int)length, now);
             if (entry == 0) return BeginWriteStatus.Busy;
-            uncommitted = new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
+            uncommitted =
+                new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
             return BeginWriteStatus.Started;
         }
     }
@@ -61,7 +62,8 @@ internal sealed class LargeValueAccessor(
 
             // 3. Commit the entry, replacing the key's current entry. On success, invalidate the caller's buffers so
             //    that the value can no longer be modified.
-            StoreOutcome outcome = writer.Commit(uncommitted.Entry, existing != 0, key, in options, expirationTime, now);
+            StoreOutcome outcome =
+                writer.Commit(uncommitted.Entry, existing != 0, key, in options, expirationTime, now);
             if (outcome != StoreOutcome.NoSpace) uncommitted.Close();
             return writer.RecordOutcome(outcome, key, in options);
         }

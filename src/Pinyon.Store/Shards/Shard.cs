@@ -124,7 +124,8 @@ internal sealed class Shard : IDisposable
 
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
             if (expirationTime <= now) _registry.Remove(entry, key.Hash, RemovalReason.Expired);
-            bool isStored = expirationTime <= now || TrySetExpirationLocked(entry, key, in options, expirationTime, now);
+            bool isStored =
+                expirationTime <= now || TrySetExpirationLocked(entry, key, in options, expirationTime, now);
             return isStored ? new(WriteStatus.Stored, options.Version) : new(WriteStatus.NotFound, 0);
         }
     }
@@ -243,7 +244,8 @@ internal sealed class Shard : IDisposable
     private bool CanHold(int keyLength, int valueLength)
     {
         if (valueLength > _limits.MaxValueBytes) return false;
-        bool isCompact = valueLength <= EntryLayout.MaxCompactValueLength && keyLength <= EntryLayout.MaxCompactKeyLength;
+        bool isCompact =
+            valueLength <= EntryLayout.MaxCompactValueLength && keyLength <= EntryLayout.MaxCompactKeyLength;
         return isCompact || _writer.CanHold(keyLength, valueLength);
     }
 
@@ -262,8 +264,16 @@ internal sealed class Shard : IDisposable
         {
             ulong version = _memory.Version(tombstone);
             bool isOlder = options.Version < version;
-            if (isOlder) return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : notFound;
-            if (options.Version == version && options.When == Condition.IfNewer) notFound = new(notFound.Status, version);
+            if (isOlder)
+            {
+                return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : notFound;
+            }
+
+            if (options.Version == version && options.When == Condition.IfNewer)
+            {
+                notFound = new(notFound.Status, version);
+            }
+
             if (options.Version == version && options.ExpiresAt <= _memory.ExpirationTime(tombstone)) return notFound;
         }
 
@@ -286,7 +296,8 @@ internal sealed class Shard : IDisposable
     /// rewriting the entry. The caller must hold the shard's lock.
     /// </summary>
     /// <returns>False if there was no space to rewrite the entry. In that case the entry is evicted.</returns>
-    private bool TrySetExpirationLocked(uint entry, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
+    private bool TrySetExpirationLocked(
+        uint entry, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
     {
         EntryShape shape = _memory.ReadShape(entry);
         EntryInfo info = _memory.ReadInfo(entry, shape);

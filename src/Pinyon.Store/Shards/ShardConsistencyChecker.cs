@@ -26,7 +26,10 @@ internal sealed class ShardConsistencyChecker(EntryRegistry registry, ICollectio
         HashSet<uint> all = [.. indexed, .. registry.Held.UnindexedEntries];
         Compare("the pages", GetUsedBlocks(0, _allocator.Classes.QuarterSegmentClass), all);
         uint[] segments = [.. all.SelectMany(GetSegments)];
-        Compare("the segments", segments, [.. GetUsedBlocks(_allocator.Classes.QuarterSegmentClass, _allocator.Classes.FullSegmentClass + 1)]);
+        Compare(
+            "the segments",
+            segments,
+            [.. GetUsedBlocks(_allocator.Classes.QuarterSegmentClass, _allocator.Classes.FullSegmentClass + 1)]);
 
         long charged = all.Sum(entry => (long)charge.GetBytes(entry));
         if (charged != registry.Bytes) errors.Add($"entries use {charged} bytes, but the count is {registry.Bytes}");
@@ -39,7 +42,11 @@ internal sealed class ShardConsistencyChecker(EntryRegistry registry, ICollectio
 
     private void Compare(string structure, IReadOnlyCollection<uint> found, HashSet<uint> expected)
     {
-        if (!expected.SetEquals(found)) errors.Add($"{structure}: {found.Count} found, not the {expected.Count} expected");
+        if (!expected.SetEquals(found))
+        {
+            errors.Add($"{structure}: {found.Count} found, not the {expected.Count} expected");
+        }
+
         if (found.Count != expected.Count) errors.Add($"{structure}: an item is duplicated or missing");
     }
 

@@ -22,7 +22,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     // conflict, the read retries. After this many attempts, it takes the shard's lock, copies the value to a temporary
     // buffer, and calls the sink after releasing the lock.
     private const int MaxOptimisticAttempts = 8;
-    private const int SlowPathStateBits = EntryLayout.ExtendedSection | EntryLayout.IdleSection | EntryLayout.TombstoneBit;
+    private const int SlowPathStateBits =
+        EntryLayout.ExtendedSection | EntryLayout.IdleSection | EntryLayout.TombstoneBit;
 
     private readonly EntryIndex _index = registry.Index;
     private readonly EntryMemory _memory = registry.Memory;
@@ -74,7 +75,12 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     // address would force the fast path to keep it in memory instead of in registers.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadStatus RetryRead<TSink>(
-        scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink, scoped Span<byte> target, EntryInfo previousInfo)
+        scoped ReadOnlySpan<byte> key,
+        ulong hash,
+        long now,
+        ref TSink sink,
+        scoped Span<byte> target,
+        EntryInfo previousInfo)
         where TSink : IEntrySink, allows ref struct =>
         ReadSlow(new(key, hash), now, ref sink, target, in previousInfo, hasReserved: true);
 
@@ -123,7 +129,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
             // 2. If the entry has expired or its time to idle must restart, take the lock to remove or update the
             //    entry, and then retry.
-            if (expirationTime <= now || (info.TimeToIdle != 0 && Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now) > expirationTime))
+            if (expirationTime <= now
+                || (info.TimeToIdle != 0 && Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now) > expirationTime))
             {
                 RefreshOrExpire(key, now);
                 continue;

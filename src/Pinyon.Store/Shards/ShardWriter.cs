@@ -65,7 +65,10 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
         if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
         bool replaces = existing != 0;
         if (replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash)) PrepareToReplace(existing, key.Hash, now);
-        if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now)) return StoreOutcome.NoSpace;
+        if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now))
+        {
+            return StoreOutcome.NoSpace;
+        }
 
         // Readers cannot reach the new blocks yet, so they are filled outside the sequence lock, and a slow copy does
         // not make readers retry.
@@ -121,7 +124,11 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
         var shape = EntryShape.Create(key.Bytes.Length, valueLength, in allSections, _memory.Classes);
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
-        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash) || !_registry.Held.TryAcquireUncommittedQuota(charge)) return 0;
+        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash) || !_registry.Held.TryAcquireUncommittedQuota(charge))
+        {
+            return 0;
+        }
+
         if (!_reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now))
         {
             _registry.Held.ReleaseUncommittedQuota(charge);
@@ -151,7 +158,12 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     /// </param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome Commit(
-        uint uncommitted, bool replaces, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
+        uint uncommitted,
+        bool replaces,
+        scoped EntryKey key,
+        scoped in WriteOptions options,
+        long expirationTime,
+        long now)
     {
         EntryShape shape = _memory.ReadShape(uncommitted);
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
@@ -251,8 +263,14 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
 
         // Remove a large old value before allocating the new one, because holding both could evict many other entries.
         // The key is briefly absent instead.
-        if (_memory.ReadShape(existing).PlanBlocks(_memory.Classes).HasSegments) _registry.Remove(existing, hash, RemovalReason.Replaced);
-        else _registry.Policy.RecordHit(existing, hash, now);
+        if (_memory.ReadShape(existing).PlanBlocks(_memory.Classes).HasSegments)
+        {
+            _registry.Remove(existing, hash, RemovalReason.Replaced);
+        }
+        else
+        {
+            _registry.Policy.RecordHit(existing, hash, now);
+        }
     }
 
     private StoreOutcome Publish(uint written, scoped EntryKey key, bool replaces, long now)

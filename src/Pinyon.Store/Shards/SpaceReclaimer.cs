@@ -41,7 +41,11 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     /// <returns>False if there is still not enough space and nothing is left to evict.</returns>
     public bool TryMakeSpace(in BlockPlan plan, scoped EntryKey key, EntryWeight added, bool replaces, long now)
     {
-        if (_allocator.IsFragmented && GetPagesNeeded(in plan, key.Hash) > 0) TryCompactPage(_allocator.FindMostFragmentedClass());
+        if (_allocator.IsFragmented && GetPagesNeeded(in plan, key.Hash) > 0)
+        {
+            TryCompactPage(_allocator.FindMostFragmentedClass());
+        }
+
         while (true)
         {
             if (!TryReservePolicyPages() || GetPagesNeeded(in plan, key.Hash) > _allocator.AvailablePages)
@@ -77,7 +81,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     /// Returns whether enough pages are available for an entry's blocks and index position without evicting or
     /// compacting.
     /// </summary>
-    public bool HasEnoughPages(in BlockPlan plan, ulong hash) => GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages;
+    public bool HasEnoughPages(in BlockPlan plan, ulong hash) =>
+        GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages;
 
     // Returns the net weight that a write adds. The replaced entry is looked up on every call, because it may have been
     // evicted in the meantime.
@@ -86,7 +91,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
 
     private bool FitsCapacity(EntryWeight growth)
     {
-        bool fitsPolicy = growth.PolicyCharge <= 0 || registry.Policy.TotalCharge + growth.PolicyCharge <= registry.Policy.Capacity;
+        bool fitsPolicy =
+            growth.PolicyCharge <= 0 || registry.Policy.TotalCharge + growth.PolicyCharge <= registry.Policy.Capacity;
         return fitsPolicy && registry.Bytes + growth.Bytes <= registry.CapacityBytes;
     }
 
@@ -126,7 +132,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     {
         if (registry.CountsEntries) return;
         long totalCharge = registry.Policy.TotalCharge + growth;
-        registry.Policy.Capacity = Math.Max(registry.CapacityBytes / 2, totalCharge - totalCharge / CapacityStepDivisor);
+        registry.Policy.Capacity =
+            Math.Max(registry.CapacityBytes / 2, totalCharge - totalCharge / CapacityStepDivisor);
     }
 
     private bool TryRaiseCapacity(int pagesNeeded)

@@ -8,7 +8,8 @@ internal sealed class WritePreconditionChecker(EntryRegistry registry)
     /// <summary>
     /// Returns <paramref name="existing"/> if it refers to a live entry, or 0 if it is 0 or refers to a tombstone.
     /// </summary>
-    public uint ExcludeTombstone(uint existing) => existing != 0 && registry.Memory.IsTombstone(existing) ? 0 : existing;
+    public uint ExcludeTombstone(uint existing) =>
+        existing != 0 && registry.Memory.IsTombstone(existing) ? 0 : existing;
 
     public ulong? GetVersion(uint entry) => entry == 0 ? null : registry.Memory.Version(entry);
 
@@ -16,7 +17,8 @@ internal sealed class WritePreconditionChecker(EntryRegistry registry)
     /// Returns whether the condition is <see cref="Condition.IfNewer"/> and the write has the same version as
     /// <paramref name="entry"/>. The caller must then break the tie by comparing the values.
     /// </summary>
-    public bool IsTie(scoped in WriteOptions options, uint entry) => ConditionEvaluator.IsTie(in options, GetVersion(entry));
+    public bool IsTie(scoped in WriteOptions options, uint entry) =>
+        ConditionEvaluator.IsTie(in options, GetVersion(entry));
 
     /// <summary>
     /// Returns a <see cref="WriteStatus.ConditionFailed"/> result if the write must be rejected, or null if the write

@@ -53,9 +53,11 @@ internal sealed class InProcessPeer(
         using var timedOut = new CancellationTokenSource(timeout, time);
         // Not disposed, because a late keep-alive timer callback may still cancel it.
         var unreachable = new CancellationTokenSource();
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timedOut.Token, unreachable.Token);
+        using var linked =
+            CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timedOut.Token, unreachable.Token);
         long sentTimestamp = time.GetTimestamp();
-        using ITimer keepAliveTimer = time.CreateTimer(_ => CheckKeepAlive(), state: null, KeepAliveTimeout, KeepAliveTimeout / 10);
+        using ITimer keepAliveTimer =
+            time.CreateTimer(_ => CheckKeepAlive(), state: null, KeepAliveTimeout, KeepAliveTimeout / 10);
         try
         {
             PeerReply reply = await DeliverAsync(request, linked.Token);
@@ -72,7 +74,11 @@ internal sealed class InProcessPeer(
                     PeerFailure.Unreachable, member, "it does not respond", new TimeoutException());
             }
 
-            if (timedOut.IsCancellationRequested) throw PeerExceptionFactory.Create(PeerFailure.TimedOut, member, "", error);
+            if (timedOut.IsCancellationRequested)
+            {
+                throw PeerExceptionFactory.Create(PeerFailure.TimedOut, member, "", error);
+            }
+
             throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, error.Message, error);
         }
 
@@ -154,12 +160,16 @@ internal sealed class InProcessPeer(
 
     private void SendWatermarks(IPeerHandler handler)
     {
-        foreach (GroupWatermarks watermarks in observer?.Watermarks ?? []) handler.OnWatermarksReceived(PassThroughCodec(watermarks));
+        foreach (GroupWatermarks watermarks in observer?.Watermarks ?? [])
+        {
+            handler.OnWatermarksReceived(PassThroughCodec(watermarks));
+        }
     }
 
     private GroupWatermarks PassThroughCodec(GroupWatermarks watermarks)
     {
-        ThrowIfProtocolError(WatermarksCodec.Read(PassThroughCodec(watermarks, WatermarksCodec.Write), out GroupWatermarks? read));
+        ThrowIfProtocolError(
+            WatermarksCodec.Read(PassThroughCodec(watermarks, WatermarksCodec.Write), out GroupWatermarks? read));
         return read!;
     }
 
@@ -177,7 +187,8 @@ internal sealed class InProcessPeer(
     {
         if (error is not ProtocolError.None)
         {
-            throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, ProtocolErrorMessages.Describe(error));
+            throw PeerExceptionFactory.Create(
+                PeerFailure.InvalidMessage, member, ProtocolErrorMessages.Describe(error));
         }
     }
 }

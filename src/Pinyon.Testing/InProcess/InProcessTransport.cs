@@ -83,7 +83,8 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
     /// <summary>
     /// Returns the total number of requests that were sent to a member, including requests that were not delivered.
     /// </summary>
-    public int GetRequestCount(Member member) => Enum.GetValues<PeerOperation>().Sum(operation => GetRequestCount(member, operation));
+    public int GetRequestCount(Member member) =>
+        Enum.GetValues<PeerOperation>().Sum(operation => GetRequestCount(member, operation));
 
     /// <inheritdoc/>
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
@@ -114,7 +115,9 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
 
     internal InProcessLinkState GetLinkState(Member? from, Member? to)
     {
-        InProcessLinkState fromAnySender = to is null ? InProcessLinkState.Up : _links.GetValueOrDefault((null, to.Address));
+        InProcessLinkState fromAnySender = to is null
+            ? InProcessLinkState.Up
+            : _links.GetValueOrDefault((null, to.Address));
         return fromAnySender is InProcessLinkState.Up && from is not null && to is not null
             ? _links.GetValueOrDefault((from.Address, to.Address))
             : fromAnySender;

@@ -35,7 +35,8 @@ internal sealed class NodeTimeProvider(ManualTimeProvider sharedClock, TimeSpan 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
         Action fire = () => callback(state);
-        return new DeferrableTimer(sharedClock.CreateTimer(_ => FireOrDefer(fire), state: null, dueTime, period), fire, _deferredCallbacks);
+        return new DeferrableTimer(
+            sharedClock.CreateTimer(_ => FireOrDefer(fire), state: null, dueTime, period), fire, _deferredCallbacks);
     }
 
     /// <summary>

@@ -29,7 +29,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
         // A restarted member is logged as joined. Departures are compared by name, so it is not also logged as gone.
         string joined = FormatNames(GetOtherMembers(after).Except(GetOtherMembers(before)));
-        string left = FormatNames(GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));
+        string left = FormatNames(
+            GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));
         if (joined.Length > 0) NodeLog.MembersJoined(node.Logger, after.Members.Length, after.RingChecksum, joined);
         if (left.Length > 0) NodeLog.MembersLeft(node.Logger, after.Members.Length, after.RingChecksum, left);
     }

@@ -145,7 +145,8 @@ internal sealed class ClusterView
     /// Returns the member that currently serves the slot, as far as this node knows. During a migration it differs from
     /// the assigned owner.
     /// </summary>
-    public Member GetCurrentOwner(int slot) => IsServing(slot) ? Self : States.FindCurrentOwner(slot) ?? GetAssignedOwner(slot);
+    public Member GetCurrentOwner(int slot) =>
+        IsServing(slot) ? Self : States.FindCurrentOwner(slot) ?? GetAssignedOwner(slot);
 
     /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
     public MemberLink? GetOwnerLink(int slot) => _links[Slots.OwnerOf(slot)];
@@ -164,8 +165,14 @@ internal sealed class ClusterView
     {
         link = null;
         if (IsServing(slot)) return 0;
-        MemberLink? currentOwner = States.FindCurrentOwner(slot) is { } known ? FindLink(known.Name) : GetOwnerLink(slot);
-        if (currentOwner is { State: LinkState.Down } && GetOwnerLink(slot) is { CanAcceptSlots: true } owner) currentOwner = owner;
+        MemberLink? currentOwner = States.FindCurrentOwner(slot) is { } known
+            ? FindLink(known.Name)
+            : GetOwnerLink(slot);
+        if (currentOwner is { State: LinkState.Down } && GetOwnerLink(slot) is { CanAcceptSlots: true } owner)
+        {
+            currentOwner = owner;
+        }
+
         // If the slot is assigned to this node and its current owner is unreachable, this node is about to take the
         // slot over.
         bool isTakingOver = IsAssignedOwner(slot) && currentOwner is { State: LinkState.Down };
@@ -225,7 +232,8 @@ internal sealed class ClusterView
     /// <summary>
     /// Returns the slots whose entries this node should store, as owner or as replica. See <see cref="StoresSlot"/>.
     /// </summary>
-    public SlotSet GetStoredSlots(int replicaCount) => (SlotSet.All - States.GetSlots(SlotState.Remote)) | AssignedSlots | GetReplicaSlots(replicaCount);
+    public SlotSet GetStoredSlots(int replicaCount) =>
+        (SlotSet.All - States.GetSlots(SlotState.Remote)) | AssignedSlots | GetReplicaSlots(replicaCount);
 
     /// <summary>
     /// Returns the slots for which this node is a replica, given a replica count of <paramref name="replicaCount"/>.
@@ -233,7 +241,11 @@ internal sealed class ClusterView
     public SlotSet GetReplicaSlots(int replicaCount)
     {
         SlotSet stored = SlotSet.Empty;
-        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++) stored |= Slots.SlotsAtRank(_selfIndex, rank);
+        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++)
+        {
+            stored |= Slots.SlotsAtRank(_selfIndex, rank);
+        }
+
         return stored;
     }
 
@@ -255,7 +267,9 @@ internal sealed class ClusterView
     /// </summary>
     public bool AnyPrecedingLink(int slot, Func<MemberLink, bool> condition)
     {
-        for (int rank = 0; rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { } link; rank++)
+        for (int rank = 0;
+            rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { } link;
+            rank++)
         {
             if (condition(link)) return true;
         }
@@ -331,7 +345,8 @@ internal sealed class ClusterView
     /// <summary>
     /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
     /// </summary>
-    public ClusterView With(SlotStates states) => new(Self, Slots, _links, LiteMemberLinks, states) { ConvergenceDelay = ConvergenceDelay };
+    public ClusterView With(SlotStates states) =>
+        new(Self, Slots, _links, LiteMemberLinks, states) { ConvergenceDelay = ConvergenceDelay };
 
     /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
     /// <remarks>
@@ -366,7 +381,13 @@ internal sealed class ClusterView
     public bool IsFirstReachable(int slot)
     {
         int rank = 0;
-        while (rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { State: LinkState.Down }) rank++;
+        while (rank < MaxFallbackNodes
+            && rank < Members.Length
+            && GetLinkAtRank(slot, rank) is { State: LinkState.Down })
+        {
+            rank++;
+        }
+
         return rank < Members.Length && Slots.MemberAt(slot, rank) == _selfIndex;
     }
 
@@ -375,7 +396,11 @@ internal sealed class ClusterView
     // find that fallback node by itself.
     private PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
-        if (header is { FallbackRank: 0, IsFinal: false }) return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot));
+        if (header is { FallbackRank: 0, IsFinal: false })
+        {
+            return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot));
+        }
+
         if (GetSuccessorFallbackRank(slot, header) is > 0 and var later)
         {
             uint flags = (uint)later | PeerResult.FinalFallbackFlag;
@@ -396,7 +421,11 @@ internal sealed class ClusterView
         if (header.FallbackRank == 0 || States[slot] is not SlotState.Migrated) return 0;
         for (int rank = header.FallbackRank + 1; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
         {
-            if (GetLinkAtRank(slot, rank) is { CanAcceptSlots: true } link && link.Member.Name == GetCurrentOwner(slot).Name) return rank;
+            if (GetLinkAtRank(slot, rank) is { CanAcceptSlots: true } link
+                && link.Member.Name == GetCurrentOwner(slot).Name)
+            {
+                return rank;
+            }
         }
 
         return 0;

@@ -29,7 +29,8 @@ internal sealed class ConvergenceDelay(MonotonicTime time, TimeSpan requestTimeo
     /// </summary>
     private const long ResetAfterMilliseconds = 10_000;
 
-    private readonly long _delayMilliseconds = Math.Min(MaxDelayMilliseconds, (long)requestTimeout.TotalMilliseconds / 3);
+    private readonly long _delayMilliseconds =
+        Math.Min(MaxDelayMilliseconds, (long)requestTimeout.TotalMilliseconds / 3);
     private readonly Lock _lock = new();
     private long _firstRequestAt;
     private long _lastRequestAt = -ResetAfterMilliseconds;

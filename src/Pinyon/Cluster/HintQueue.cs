@@ -76,7 +76,10 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     {
         get
         {
-            lock (_lock) return (_slotsForOwner.Count == 0 ? SlotSet.Empty : SlotSet.Of(_slotsForOwner), _minVersionForOwner);
+            lock (_lock)
+            {
+                return (_slotsForOwner.Count == 0 ? SlotSet.Empty : SlotSet.Of(_slotsForOwner), _minVersionForOwner);
+            }
         }
     }
 
@@ -141,7 +144,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
             _resyncGeneration++; // Prevents a resync that is already running from marking these slots as done.
             _resyncSlots.UnionWith(slots.Slots());
             _slotsForOwner.UnionWith(slots.Slots());
-            _resyncMinVersions[source] = Math.Min(minVersion, _resyncMinVersions.GetValueOrDefault(source, ulong.MaxValue));
+            _resyncMinVersions[source] =
+                Math.Min(minVersion, _resyncMinVersions.GetValueOrDefault(source, ulong.MaxValue));
             _minVersionForOwner = Math.Min(minVersion, _minVersionForOwner);
         }
 
@@ -266,7 +270,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
         {
             // Concurrent writers can add their hints out of order, so keep the higher version.
             ReplicaWrite last = write.Version >= known.Version ? write : known;
-            _hints[(source, write.Key)] = last with { IsForCurrentOwner = write.IsForCurrentOwner || known.IsForCurrentOwner };
+            _hints[(source, write.Key)] =
+                last with { IsForCurrentOwner = write.IsForCurrentOwner || known.IsForCurrentOwner };
             return;
         }
 
@@ -276,7 +281,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
             _resyncGeneration++;
             if (!write.IsFallbackWrite) return;
             _resyncSlots.Add(write.Key.Slot);
-            _resyncMinVersions[source] = Math.Min(write.Version, _resyncMinVersions.GetValueOrDefault(source, ulong.MaxValue));
+            _resyncMinVersions[source] =
+                Math.Min(write.Version, _resyncMinVersions.GetValueOrDefault(source, ulong.MaxValue));
             return;
         }
 

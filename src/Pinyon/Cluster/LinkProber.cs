@@ -69,7 +69,9 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
         // These background pings must not become part of the trace of the request that triggered them.
         Activity.Current = null;
         int generation = Interlocked.Increment(ref _generation);
-        for (TimeSpan interval = MinInterval; IsDown(); interval = 2 * interval < MaxInterval ? 2 * interval : MaxInterval)
+        for (TimeSpan interval = MinInterval;
+            IsDown();
+            interval = 2 * interval < MaxInterval ? 2 * interval : MaxInterval)
         {
             await Task.Delay(interval, time);
             if (IsDown()) await ProbeAsync();

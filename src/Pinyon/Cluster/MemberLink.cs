@@ -131,7 +131,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>
     /// Whether the member is down because nothing listens at its address, which means that its process has exited.
     /// </summary>
-    public bool HasExited => State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
+    public bool HasExited =>
+        State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
     /// <summary>
     /// The highest version that this node has written as a fallback for the member, and that the member may not have
@@ -190,7 +191,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     void IPeerObserver.OnReply(PeerReply reply)
     {
         _node.Clock.Observe(reply.Clock);
-        if (Volatile.Read(ref _lastRingChecksum) != reply.RingChecksum) Volatile.Write(ref _lastRingChecksum, reply.RingChecksum);
+        if (Volatile.Read(ref _lastRingChecksum) != reply.RingChecksum)
+        {
+            Volatile.Write(ref _lastRingChecksum, reply.RingChecksum);
+        }
+
         if (!reply.HasJoined) OnNotJoinedReply();
         else if (State is not LinkState.Open) MarkOpen();
     }
@@ -341,7 +346,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using RequestMeasurement? measurement = _node.Meter.StartPeerCall(request.Operation, Member.Name);
-        if (measurement?.TraceParent is { } trace) request = request with { Header = request.Header with { TraceParent = trace } };
+        if (measurement?.TraceParent is { } trace)
+        {
+            request = request with { Header = request.Header with { TraceParent = trace } };
+        }
+
         try
         {
             PeerReply reply = await _peer.SendAsync(request, timeout, cancellationToken);
@@ -394,6 +403,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private PeerException CreateDownException()
     {
         PeerException exception = Volatile.Read(ref _lastFailure)!;
-        return new PeerException(PeerFailure.Unreachable, exception.Message, exception.InnerException) { WasNeverSent = true };
+        return new PeerException(PeerFailure.Unreachable, exception.Message, exception.InnerException)
+        {
+            WasNeverSent = true,
+        };
     }
 }

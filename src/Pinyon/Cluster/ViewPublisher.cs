@@ -155,7 +155,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         get
         {
-            lock (_retiredLinksLock) return [.. Current.Links, .. _retiredLinks.Where(link => link.State is not LinkState.Down)];
+            lock (_retiredLinksLock)
+            {
+                return [.. Current.Links, .. _retiredLinks.Where(link => link.State is not LinkState.Down)];
+            }
         }
     }
 
@@ -232,7 +235,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             {
                 // A null sequence or snapshot violates the membership provider's contract, and is handled like an
                 // exception from the provider.
-                await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_disposed.Token) ?? throw CreateNullResultException())
+                await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_disposed.Token)
+                    ?? throw CreateNullResultException())
                 {
                     // The membership provider may ignore the cancellation token.
                     if (_disposed.IsCancellationRequested) return;
@@ -332,10 +336,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             ImmutableArray<MemberLink> liteMembers =
                 [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
-            SlotStates states = before?.ComputeNextStates(slots, selfIndex, _maxReplicaCount) ?? new SlotStates(slots, selfIndex, _initialSlotState);
+            SlotStates states = before?.ComputeNextStates(slots, selfIndex, _maxReplicaCount)
+                ?? new SlotStates(slots, selfIndex, _initialSlotState);
             var after = new ClusterView(self, slots, links, liteMembers, states)
             {
-                ConvergenceDelay = _membership is StaticMembership ? null : new ConvergenceDelay(_node.Time, OldViewTimeout),
+                ConvergenceDelay = _membership is StaticMembership
+                    ? null
+                    : new ConvergenceDelay(_node.Time, OldViewTimeout),
             };
             foreach (IViewObserver observer in _observers) observer.OnViewChanging(before!, after);
             return after;

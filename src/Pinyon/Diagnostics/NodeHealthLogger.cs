@@ -22,7 +22,8 @@ internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, IN
     private readonly ThrottledCounterLog _clocksAhead = new(_ => NodeLog.ClockAhead(logger));
     private readonly ThrottledCounterLog _budgetTimeouts = new(count => NodeLog.MessageBudgetTimeouts(logger, count));
     private readonly ThrottledCounterLog _ringMismatches = new(_ => NodeLog.RingMismatch(logger));
-    private readonly ThrottledCounterLog _missingGroups = new(count => NodeLog.GroupMissing(logger, count, counters.LastMissingGroup));
+    private readonly ThrottledCounterLog _missingGroups =
+        new(count => NodeLog.GroupMissing(logger, count, counters.LastMissingGroup));
     private readonly RingMismatchDetector _mismatchDetector = new();
     private long _lastMismatchCount;
     private long _checksWithMismatch;

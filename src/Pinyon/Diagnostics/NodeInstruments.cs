@@ -42,7 +42,8 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.peer.errors", "{call}",
             "Calls to other members that failed or timed out.",
             node => node.PeerErrors);
-        AddCounter("pinyon.peer.requests", "{request}", "Requests received from other members.", node => node.PeerRequests);
+        AddCounter(
+            "pinyon.peer.requests", "{request}", "Requests received from other members.", node => node.PeerRequests);
         AddCounter("pinyon.peer.ring_mismatches", "{request}",
             "Requests received from members whose member list differs from this node's.",
             node => node.RingMismatches);
@@ -91,26 +92,31 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupCounter("pinyon.gets", "{key}",
             "Keys looked up on this node, by its own callers and by other members.",
             group => group.Gets);
-        AddGroupCounter("pinyon.hits", "{key}", "Key lookups that were served from this node's memory.", group => group.Hits);
+        AddGroupCounter(
+            "pinyon.hits", "{key}", "Key lookups that were served from this node's memory.", group => group.Hits);
         AddGroupCounter("pinyon.loads", "{key}",
             "Keys that this node was asked to load, before concurrent requests for a key are merged.",
             group => group.Loads);
         AddGroupCounter("pinyon.loads.started", "{load}",
             "Loads that this node started, after concurrent requests for a key were merged.",
             group => group.LoadsDeduplicated);
-        AddGroupCounter("pinyon.loads.errors", "{load}", "Loads that failed or timed out.", group => group.LocalLoadErrors);
+        AddGroupCounter(
+            "pinyon.loads.errors", "{load}", "Loads that failed or timed out.", group => group.LocalLoadErrors);
         AddGroupCounter("pinyon.peer.loads", "{key}",
             "Keys that other members served for this node's callers.",
             group => group.PeerLoads);
-        AddGroupCounter("pinyon.writes", "{entry}", "Entries written to the store on this node.", group => group.Store.Writes);
+        AddGroupCounter(
+            "pinyon.writes", "{entry}", "Entries written to the store on this node.", group => group.Store.Writes);
         AddGroupCounter("pinyon.evictions", "{entry}",
             "Entries evicted to free space for other entries.",
             group => group.Store.Evicted);
-        AddGroupCounter("pinyon.expirations", "{entry}", "Entries removed because they expired.", group => group.Store.Expired);
+        AddGroupCounter(
+            "pinyon.expirations", "{entry}", "Entries removed because they expired.", group => group.Store.Expired);
         AddGroupCounter("pinyon.writes.too_large", "{write}",
             "Writes rejected because the value is too large for the store.",
             group => group.Store.Refused);
-        AddGroupUpDownCounter("pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
+        AddGroupUpDownCounter(
+            "pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
         AddGroupUpDownCounter("pinyon.memory.usage", "By",
             "Memory used by the group's store on this node, in bytes.",
             group => group.Store.Bytes);
@@ -127,8 +133,10 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupUpDownCounter("pinyon.near_cache.bytes", "By",
             "Memory used by near-cache entries, in bytes.",
             group => group.NearCache.Bytes);
-        AddGroupCounter("pinyon.near_cache.gets", "{key}", "Reads that checked the near cache.", group => group.NearCache.Gets);
-        AddGroupCounter("pinyon.near_cache.hits", "{key}", "Reads served from the near cache.", group => group.NearCache.Hits);
+        AddGroupCounter(
+            "pinyon.near_cache.gets", "{key}", "Reads that checked the near cache.", group => group.NearCache.Gets);
+        AddGroupCounter(
+            "pinyon.near_cache.hits", "{key}", "Reads served from the near cache.", group => group.NearCache.Hits);
         AddGroupCounter("pinyon.near_cache.granted", "{entry}",
             "Entries that this node allowed other members to store in their near caches.",
             group => group.NearCache.Granted);
@@ -198,7 +206,8 @@ internal sealed class NodeInstruments : IDisposable
     private void AddGroupCounter(string name, string unit, string description, Func<GroupStatistics, long> read) =>
         _meter.CreateObservableCounter(name, () => ReadGroups(name, read), unit, description);
 
-    private void AddGroupUpDownCounter(string name, string unit, string description, Func<GroupStatistics, long> read) =>
+    private void AddGroupUpDownCounter(
+        string name, string unit, string description, Func<GroupStatistics, long> read) =>
         _meter.CreateObservableUpDownCounter(name, () => ReadGroups(name, read), unit, description);
 
     private IEnumerable<Measurement<long>> ReadNode(string name, Func<NodeStatistics, long> read) =>

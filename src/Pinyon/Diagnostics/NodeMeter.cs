@@ -46,7 +46,8 @@ internal sealed class NodeMeter : IDisposable
         _time = time;
         _ownsMeter = factory is null;
         _meter = factory?.Create(new MeterOptions(Name)) ?? new Meter(Name);
-        _requestDuration = CreateDurationHistogram("pinyon.request.duration", "Duration of cache requests from this node's callers.");
+        _requestDuration =
+            CreateDurationHistogram("pinyon.request.duration", "Duration of cache requests from this node's callers.");
         _peerCallDuration = CreateDurationHistogram(
             "pinyon.peer.call.duration", "Duration of calls to other members, from sending to receiving the reply.");
         _peerRequestDuration = CreateDurationHistogram(
@@ -108,7 +109,8 @@ internal sealed class NodeMeter : IDisposable
     }
 
     /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>
-    public NodeInstruments CreateInstruments(INodeStatisticsSource node) => new(_meter, _nodeName, new StatisticsSnapshotCache(node, _time));
+    public NodeInstruments CreateInstruments(INodeStatisticsSource node) =>
+        new(_meter, _nodeName, new StatisticsSnapshotCache(node, _time));
 
     public void Dispose()
     {

@@ -19,7 +19,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         long now = time.Now;
         var sink = new CopySink(maxBytes);
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        {
+            return new EntryLookupResult(EntryState.Absent);
+        }
+
         return sink.Value is null
             ? new EntryLookupResult(EntryState.TooLarge, Version: sink.Info.Version)
             : Evaluate(key, sink, now);
@@ -73,7 +77,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         var sink = new PrefixSink();
         info = default;
         valueOffset = 0;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        {
+            return new EntryLookupResult(EntryState.Absent);
+        }
+
         info = sink.Info;
         byte[] prefix = sink.Prefix ?? [];
         if (info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
@@ -92,7 +100,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         long now = time.Now;
         var sink = new CopySink(int.MaxValue);
         metadata = default;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        {
+            return new EntryLookupResult(EntryState.Absent);
+        }
+
         metadata = EntryMetadata.From(sink.Info, sink.Value!);
         return Evaluate(key, sink, now);
     }
@@ -105,7 +117,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         long now = time.Now;
         var sink = new PrefixSink();
         metadata = default;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        {
+            return new EntryLookupResult(EntryState.Absent);
+        }
+
         byte[] prefix = sink.Prefix ?? [];
         metadata = EntryMetadata.From(sink.Info, prefix);
         return Evaluate(key, new CopySink(prefix, sink.Info), now) with { Value = default };
@@ -213,7 +229,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         if (prefix.IsNegative)
         {
             return new EntryLookupResult(
-                EntryState.NegativeHit, Version: info.Version, TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
+                EntryState.NegativeHit,
+                Version: info.Version,
+                TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
         }
 
         // An entry past its refresh time is still served. An entry past its time to live is served only shortly after a
@@ -230,7 +248,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             isRefreshDue && !isStale)
         {
             IsExpired = info.Version <= watermarks.Expired,
-            NearCacheLifetime = isRefreshDue ? 0 : GetNearCacheLifetime(info.TimeToIdle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
+            NearCacheLifetime = isRefreshDue
+                ? 0
+                : GetNearCacheLifetime(info.TimeToIdle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
         };
     }
 

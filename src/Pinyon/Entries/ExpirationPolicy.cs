@@ -39,7 +39,8 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. A moment of 0 means "never" and
     /// returns 0.
     /// </summary>
-    public static long ToRemaining(long absoluteTime, long now) => absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);
+    public static long ToRemaining(long absoluteTime, long now) =>
+        absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);
 
     public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
 
@@ -47,5 +48,6 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
 
     public long GetRefreshAfter() => _jitter.Shorten(_refreshAfter);
 
-    public long GetNotFoundTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_notFoundTimeToLive);
+    public long GetNotFoundTimeToLive(long requested) =>
+        requested != 0 ? requested : _jitter.Shorten(_notFoundTimeToLive);
 }

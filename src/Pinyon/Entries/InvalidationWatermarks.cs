@@ -154,7 +154,9 @@ internal sealed class InvalidationWatermarks
     {
         lock (_lock)
         {
-            return group > _group || otherTags > _otherTags || tags.Any(watermark => watermark.Value > GetTagWatermark(watermark.Key));
+            return group > _group
+                || otherTags > _otherTags
+                || tags.Any(watermark => watermark.Value > GetTagWatermark(watermark.Key));
         }
     }
 

@@ -52,7 +52,9 @@ internal sealed class LoadResultStore(
             default:
                 if (shouldStore) PostponeRefresh(key);
                 return LookupStale(key)
-                    ?? (result.Status is LoadStatus.TimedOut ? LoadOutcome.TimedOut : LoadOutcome.Failed(result.Message));
+                    ?? (result.Status is LoadStatus.TimedOut
+                        ? LoadOutcome.TimedOut
+                        : LoadOutcome.Failed(result.Message));
         }
     }
 
@@ -98,7 +100,11 @@ internal sealed class LoadResultStore(
                 IsProvisional = WouldBeProvisional(key),
                 Tags = TagList.Encode(result.Tags),
             };
-            WriteIfNewer(key, prefix, default, new WriteOptions(version, ExpiresAt: ExpirationPolicy.ToAbsolute(timeToLive, time.Now)));
+            WriteIfNewer(
+                key,
+                prefix,
+                default,
+                new WriteOptions(version, ExpiresAt: ExpirationPolicy.ToAbsolute(timeToLive, time.Now)));
         }
         else if (shouldStore)
         {

@@ -10,7 +10,8 @@ internal sealed class LoaderInvoker(GroupOptions options)
     private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
 
     /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
-    public TaskScheduler Scheduler { get; } = options.LoadScheduler ?? new LoaderTaskScheduler(options.MaxConcurrentLoads);
+    public TaskScheduler Scheduler { get; } =
+        options.LoadScheduler ?? new LoaderTaskScheduler(options.MaxConcurrentLoads);
 
     /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
     public bool SupportsBatches => options.BatchLoader is not null;

@@ -14,8 +14,8 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
 {
     // The scheduler receives two kinds of tasks:
     //
-    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadLimiter permit until its start
-    //                                 has returned, so their number is bounded by the concurrency limit.
+    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadLimiter permit until its
+    //                                 start has returned, so their number is bounded by the concurrency limit.
     //   continuations, cancellations  may block too, but a blocked thread may be waiting for exactly this task, as in
     //                                 LoadAsync().Result. If all threads are busy, they run on the thread pool.
     //
@@ -58,7 +58,10 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     // Allow two threads per load: one for the loader, and one for its cancellation or continuation.
     private readonly int _maxThreads = 2 * maxConcurrentLoads;
     private ITimer? _checkTimer;
-    private Thread? _lastWorker; // The thread that dequeued the most recent task and is expected to return for the next one.
+
+    // The thread that dequeued the most recent task and is expected to return for the next one.
+    private Thread? _lastWorker;
+
     private long _lastDequeuedAt;
     private int _threadCount;
     private int _idleCount;
@@ -96,7 +99,9 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     private bool WakeThreadLocked()
     {
         if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount == _maxThreads)) return false;
-        if (_lastWorker is not null && _quickStreak == QuickStreakLength && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)
+        if (_lastWorker is not null
+            && _quickStreak == QuickStreakLength
+            && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)
         {
             ScheduleCheckLocked();
             return false;

@@ -33,7 +33,8 @@ public readonly record struct HostPort(string Host, int Port)
         host = bracketed ? host[1..^1] : host;
 
         // Check the characters first, because Uri.CheckHostName also accepts characters that are invalid in a URL.
-        bool hasValidCharacters = host.All(static character => char.IsAsciiLetterOrDigit(character) || "-._:%".Contains(character));
+        bool hasValidCharacters =
+            host.All(static character => char.IsAsciiLetterOrDigit(character) || "-._:%".Contains(character));
         UriHostNameType kind = hasValidCharacters ? Uri.CheckHostName(host) : UriHostNameType.Unknown;
         if (kind is UriHostNameType.Unknown or UriHostNameType.Basic) return false;
         if (bracketed != (kind is UriHostNameType.IPv6)) return false;

@@ -6,7 +6,8 @@ namespace Pinyon;
 /// </summary>
 /// <param name="conflictingMember">The other node that has the same name.</param>
 public sealed class NameConflictException(Member conflictingMember) : Exception(
-    $"Another node named '{conflictingMember.Name}' is running at {conflictingMember.Address}. Give each node a unique name.")
+    $"Another node named '{conflictingMember.Name}' is running at {conflictingMember.Address}. "
+    + "Give each node a unique name.")
 {
     /// <summary>The other node that has the same name.</summary>
     public Member ConflictingMember => conflictingMember;

@@ -38,7 +38,8 @@ internal readonly record struct ImportRequest(
         string sender = Encoding.UTF8.GetString(item.Key.Bytes.Span);
         ReadOnlySpan<byte> sets = item.Value.Span;
         int firstSetLength = Math.Min(sets.Length, SlotSet.ByteLength);
-        return new ImportRequest(SlotSet.FromBytes(sets[..firstSetLength]), sender, item.ExpectedVersion, (item.Flags & 1) != 0)
+        return new ImportRequest(
+            SlotSet.FromBytes(sets[..firstSetLength]), sender, item.ExpectedVersion, (item.Flags & 1) != 0)
         {
             PartitionRank = item.Flags >> 1,
             OwnerlessSlots = sets.Length > firstSetLength ? SlotSet.FromBytes(sets[firstSetLength..]) : null,
@@ -49,7 +50,12 @@ internal readonly record struct ImportRequest(
     public PeerRequest ToRequest(ulong ringChecksum, ulong clock)
     {
         byte[] sets = OwnerlessSlots is null ? Slots.ToBytes() : [.. Slots.ToBytes(), .. OwnerlessSlots.ToBytes()];
-        var item = new PeerItem(KeyOf(Sender), sets, (PartitionRank << 1) | (IsStarting ? 1u : 0), UptimeMilliseconds, ExpectedVersion: RunId);
+        var item = new PeerItem(
+            KeyOf(Sender),
+            sets,
+            (PartitionRank << 1) | (IsStarting ? 1u : 0),
+            UptimeMilliseconds,
+            ExpectedVersion: RunId);
         var header = new PeerHeader(ringChecksum, clock, IsFinal: false, NotAfter: 0);
         return new(PeerOperation.ImportSlots, PinyonNodeOptions.DefaultGroup, header, [item]);
     }

@@ -13,7 +13,8 @@ namespace Pinyon.Messages;
 /// The run ID of the target process that has received the entries, or 0 if the slots are only being offered.
 /// </param>
 /// <param name="IsLeaving">Whether the source node is leaving the cluster.</param>
-internal readonly record struct MigrationRequest(SlotSet Slots, string Sender = "", ulong TargetRunId = 0, bool IsLeaving = false)
+internal readonly record struct MigrationRequest(
+    SlotSet Slots, string Sender = "", ulong TargetRunId = 0, bool IsLeaving = false)
 {
     /// <inheritdoc cref="ImportRequest.PartitionRank"/>
     public uint PartitionRank { get; init; }
@@ -33,7 +34,8 @@ internal readonly record struct MigrationRequest(SlotSet Slots, string Sender = 
     {
         PeerItem item = request.Items[0];
         string sender = Encoding.UTF8.GetString(item.Key.Bytes.Span);
-        return new MigrationRequest(SlotSet.FromBytes(item.Value.Span), sender, item.ExpectedVersion, (item.Flags & 1) != 0)
+        return new MigrationRequest(
+            SlotSet.FromBytes(item.Value.Span), sender, item.ExpectedVersion, (item.Flags & 1) != 0)
         {
             PartitionRank = item.Flags >> 1,
             OutageMilliseconds = item.TimeToLive,
@@ -53,7 +55,9 @@ internal readonly record struct MigrationRequest(SlotSet Slots, string Sender = 
     public PeerRequest ToRequest(ulong ringChecksum, ulong clock, ulong notAfter)
     {
         uint flags = (PartitionRank << 1) | (IsLeaving ? 1u : 0);
-        var item = new PeerItem(new CacheKey(Sender), Slots.ToBytes(), flags, OutageMilliseconds, ExpectedVersion: TargetRunId);
-        return new(PeerOperation.MigrateSlots, Group, new PeerHeader(ringChecksum, clock, IsFinal: false, notAfter), [item]);
+        var item = new PeerItem(
+            new CacheKey(Sender), Slots.ToBytes(), flags, OutageMilliseconds, ExpectedVersion: TargetRunId);
+        return new(
+            PeerOperation.MigrateSlots, Group, new PeerHeader(ringChecksum, clock, IsFinal: false, notAfter), [item]);
     }
 }

@@ -18,7 +18,8 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// Whether the connection was refused. Nothing listens at the peer's address, so its process has exited and cannot
     /// apply any request that was sent earlier.
     /// </summary>
-    public bool IsConnectionRefused => InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+    public bool IsConnectionRefused =>
+        InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
     /// <summary>
     /// Whether the failure occurred before a connection was established, so that the peer has certainly not received

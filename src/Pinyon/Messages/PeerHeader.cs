@@ -21,7 +21,8 @@ namespace Pinyon.Messages;
 /// How many milliseconds the receiver may wait for loads before it replies with the results that it has. Zero for
 /// operations that do not wait for loads.
 /// </param>
-internal readonly record struct PeerHeader(ulong RingChecksum, ulong Clock, bool IsFinal, ulong NotAfter, long WaitMilliseconds = 0)
+internal readonly record struct PeerHeader(
+    ulong RingChecksum, ulong Clock, bool IsFinal, ulong NotAfter, long WaitMilliseconds = 0)
 {
     /// <summary>
     /// The receiver's rank in the preference list of the items' slots. Zero means that the receiver is addressed as the

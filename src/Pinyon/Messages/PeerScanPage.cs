@@ -4,4 +4,5 @@ namespace Pinyon.Messages;
 /// <param name="NextCursor">The cursor for the next page, or zero if this is the last page.</param>
 /// <param name="Count">The number of matching keys in this page.</param>
 /// <param name="Keys">The matching keys. Empty if only the count was requested.</param>
-internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys) : PeerDetail;
+internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys)
+    : PeerDetail;

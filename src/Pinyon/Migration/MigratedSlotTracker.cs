@@ -77,7 +77,8 @@ internal sealed class MigratedSlotTracker(ViewPublisher views)
         }
         while (!views.IsDisposed && !GetDueSlots(views.Current).IsEmpty);
 
-        SlotSet GetDueSlots(ClusterView view) => (slots & GetReleasableSlots(view)).Where(slot => _releaseNumbers[slot] == releaseNumber);
+        SlotSet GetDueSlots(ClusterView view) =>
+            (slots & GetReleasableSlots(view)).Where(slot => _releaseNumbers[slot] == releaseNumber);
     }
 
     /// <summary>
@@ -91,11 +92,14 @@ internal sealed class MigratedSlotTracker(ViewPublisher views)
         await ReleaseAsync(GetSlotsOfDownOwners);
 
         SlotSet GetSlotsOfDownOwners(ClusterView view) =>
-            (GetReleasableSlots(view) & view.SlotsWithOwnerDown).Where(slot => view.GetCurrentOwner(slot).Name == view.GetAssignedOwner(slot).Name);
+            (GetReleasableSlots(view) & view.SlotsWithOwnerDown)
+                .Where(slot => view.GetCurrentOwner(slot).Name == view.GetAssignedOwner(slot).Name);
     }
 
-    private SlotSet GetReleasableSlots(ClusterView view) => view.States.GetSlots(SlotState.Migrated) - view.AssignedSlots - Transferring;
+    private SlotSet GetReleasableSlots(ClusterView view) =>
+        view.States.GetSlots(SlotState.Migrated) - view.AssignedSlots - Transferring;
 
     private Task ReleaseAsync(Func<ClusterView, SlotSet> selectSlots) =>
-        views.UpdateSlotStatesAsync(view => view.States.With(view.ExceptImportsFromLeavingMembers(selectSlots(view)), SlotState.Remote));
+        views.UpdateSlotStatesAsync(
+            view => view.States.With(view.ExceptImportsFromLeavingMembers(selectSlots(view)), SlotState.Remote));
 }

@@ -36,7 +36,8 @@ internal sealed class RestartHistory(MonotonicTime time)
         {
             MemberHistory history = _members.GetValueOrDefault(link.Member.Name);
             bool isDown = link.State is LinkState.Down;
-            bool isNewOutage = history.DownSince == 0 || (history.ReturnedAt != 0 && time.Now - history.ReturnedAt > RestartDetectionWindow);
+            bool isNewOutage = history.DownSince == 0
+                || (history.ReturnedAt != 0 && time.Now - history.ReturnedAt > RestartDetectionWindow);
             _members[link.Member.Name] = isDown
                 ? history with { DownSince = isNewOutage ? time.Now : history.DownSince, ReturnedAt = 0 }
                 : history with { ReturnedAt = history.ReturnedAt == 0 ? time.Now : history.ReturnedAt };
@@ -58,7 +59,9 @@ internal sealed class RestartHistory(MonotonicTime time)
         lock (_lock)
         {
             MemberHistory history = _members.GetValueOrDefault(link.Member.Name);
-            return history.ReturnedAt != 0 && time.Now - history.ReturnedAt > RestartDetectionWindow ? 0 : history.DownSince;
+            return history.ReturnedAt != 0 && time.Now - history.ReturnedAt > RestartDetectionWindow
+                ? 0
+                : history.DownSince;
         }
     }
 
@@ -69,7 +72,10 @@ internal sealed class RestartHistory(MonotonicTime time)
     public bool LacksEntries(MemberLink link, long otherDownSince)
     {
         if (link.State is LinkState.Down || GetDownSince(link) != 0) return true;
-        lock (_lock) return otherDownSince != 0 && _members.GetValueOrDefault(link.Member.Name).StartedAt >= otherDownSince;
+        lock (_lock)
+        {
+            return otherDownSince != 0 && _members.GetValueOrDefault(link.Member.Name).StartedAt >= otherDownSince;
+        }
     }
 
     /// <summary>Removes the history of members that are no longer in <paramref name="view"/>.</summary>
@@ -77,7 +83,10 @@ internal sealed class RestartHistory(MonotonicTime time)
     {
         lock (_lock)
         {
-            foreach (string name in _members.Keys.Where(name => view.FindLink(name) is null).ToArray()) _members.Remove(name);
+            foreach (string name in _members.Keys.Where(name => view.FindLink(name) is null).ToArray())
+            {
+                _members.Remove(name);
+            }
         }
     }
 

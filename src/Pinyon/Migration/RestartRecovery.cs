@@ -49,7 +49,10 @@ internal sealed class RestartRecovery(
     public void Prune(ClusterView view)
     {
         _history.Prune(view);
-        foreach (string name in _restarts.Keys.Where(name => view.FindLink(name) is null)) _restarts.TryRemove(name, out _);
+        foreach (string name in _restarts.Keys.Where(name => view.FindLink(name) is null))
+        {
+            _restarts.TryRemove(name, out _);
+        }
     }
 
     /// <summary>
@@ -60,7 +63,8 @@ internal sealed class RestartRecovery(
     {
         Restart? restart = _restarts.GetValueOrDefault(import.Sender);
         if (restart?.RunId != import.RunId) restart = null;
-        bool isFollowUpFromYoungerMember = import.OwnerlessSlots is not null && import.UptimeMilliseconds < node.Time.Now - _startedAt;
+        bool isFollowUpFromYoungerMember =
+            import.OwnerlessSlots is not null && import.UptimeMilliseconds < node.Time.Now - _startedAt;
         bool isNew = link.RunId != import.RunId && (import.IsStarting || isFollowUpFromYoungerMember);
         if (isNew && restart is null) _restarts[import.Sender] = restart = RecordRestart(link, import);
         (link.RunId, link.IsLeaving, link.IsJoining) = (import.RunId, false, false);
@@ -93,43 +97,54 @@ internal sealed class RestartRecovery(
     private async Task PrepareAsync(ImportRequest import, Restart restart)
     {
         await views.UpdateSlotStatesAsync(view => view.States.With(
-            (GetRequestedSlots(view, import) & view.States.GetSlots(SlotState.Migrated)) - migratedSlots.Transferring, SlotState.Remote));
+            (GetRequestedSlots(view, import) & view.States.GetSlots(SlotState.Migrated)) - migratedSlots.Transferring,
+            SlotState.Remote));
         if (!import.IsStarting) return;
         await migratedSlots.ProbeMembersAndReleaseAsync();
         await views.UpdateSlotStatesAsync(view =>
         {
             if (view.FindLink(import.Sender) is not { } link) return view.States;
-            SlotSet lost = (view.SlotsWithOwnerDown - view.GetSlotsAssignedTo(link)).Where(slot => view.AnyPrecedingLink(slot, link.Equals));
+            SlotSet lost = (view.SlotsWithOwnerDown - view.GetSlotsAssignedTo(link))
+                .Where(slot => view.AnyPrecedingLink(slot, link.Equals));
             return StartServing(view, SelectSlotsToRestore(view, lost, link, restart.DownSince));
         });
     }
 
-    private Task ServeOrResyncAsync(ImportRequest import, Restart restart, SlotSet ownerless) => views.UpdateSlotStatesAsync(view =>
-    {
-        if (view.FindLink(import.Sender) is not { } link) return view.States;
-        SlotSet requested = GetRequestedSlots(view, import);
-        SlotSet replicas = requested & view.GetStoredSlots(sources.Max(source => source.ReplicaCount));
-        SlotSet toRestore = SelectSlotsToRestore(view, requested, link, restart.DownSince);
-        if (restart.WasKilled) toRestore |= replicas;
-        if (!restart.IsFresh) toRestore &= ownerless;
-        SlotSet toServe = import.IsStarting ? toRestore & ownerless : SlotSet.Empty;
-        SlotSet toResync = (toRestore & replicas) - toServe - view.ServedSlots - migratedSlots.Transferring - restart.ResyncSlots;
-        restart.ResyncSlots |= toResync;
-        foreach (IMigrationSource source in sources.Where(source => source.ReplicaCount > 0)) source.ScheduleResync(link, toResync);
-        return StartServing(view, toServe);
-    });
+    private Task ServeOrResyncAsync(ImportRequest import, Restart restart, SlotSet ownerless) =>
+        views.UpdateSlotStatesAsync(view =>
+        {
+            if (view.FindLink(import.Sender) is not { } link) return view.States;
+            SlotSet requested = GetRequestedSlots(view, import);
+            SlotSet replicas = requested & view.GetStoredSlots(sources.Max(source => source.ReplicaCount));
+            SlotSet toRestore = SelectSlotsToRestore(view, requested, link, restart.DownSince);
+            if (restart.WasKilled) toRestore |= replicas;
+            if (!restart.IsFresh) toRestore &= ownerless;
+            SlotSet toServe = import.IsStarting ? toRestore & ownerless : SlotSet.Empty;
+            SlotSet toResync =
+                (toRestore & replicas) - toServe - view.ServedSlots - migratedSlots.Transferring - restart.ResyncSlots;
+            restart.ResyncSlots |= toResync;
+            foreach (IMigrationSource source in sources.Where(source => source.ReplicaCount > 0))
+            {
+                source.ScheduleResync(link, toResync);
+            }
+
+            return StartServing(view, toServe);
+        });
 
     // Returns the requested slots that are assigned to the sender, except those that this node has already migrated to
     // it. The sender may repeat its request.
-    private SlotSet GetRequestedSlots(ClusterView view, ImportRequest import) => view.FindLink(import.Sender) is { } link
-        ? migratedSlots.ExceptMigratedTo(import.RunId, import.Slots & view.GetSlotsAssignedTo(link))
-        : SlotSet.Empty;
+    private SlotSet GetRequestedSlots(ClusterView view, ImportRequest import) =>
+        view.FindLink(import.Sender) is { } link
+            ? migratedSlots.ExceptMigratedTo(import.RunId, import.Slots & view.GetSlotsAssignedTo(link))
+            : SlotSet.Empty;
 
     private SlotSet SelectSlotsToRestore(ClusterView view, SlotSet slots, MemberLink restarted, long downSince)
     {
         Func<MemberLink, bool> hasEntries =
-            view.Links.Where(other => other != restarted && !_history.LacksEntries(other, downSince)).ToHashSet().Contains;
-        return (slots & view.GetStoredSlots(ClusterView.MaxFallbackNodes)).Where(slot => !view.AnyPrecedingLink(slot, hasEntries));
+            view.Links.Where(other => other != restarted && !_history.LacksEntries(other, downSince))
+                .ToHashSet().Contains;
+        return (slots & view.GetStoredSlots(ClusterView.MaxFallbackNodes))
+            .Where(slot => !view.AnyPrecedingLink(slot, hasEntries));
     }
 
     private static SlotStates StartServing(ClusterView view, SlotSet slots) =>

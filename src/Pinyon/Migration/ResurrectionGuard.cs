@@ -94,7 +94,9 @@ internal sealed class ResurrectionGuard(
         int members = view.Members.Length + (view.FindLink(member) is null ? 1 : 0);
         lock (_lock)
         {
-            bool isSmaller = GetOutageDurationLocked(member) > ReportWindow ? _partitionRank < partitionRank : 2 * (partitionRank >> TieBreakerBits) >= members;
+            bool isSmaller = GetOutageDurationLocked(member) > ReportWindow
+                ? _partitionRank < partitionRank
+                : 2 * (partitionRank >> TieBreakerBits) >= members;
             if (!isSmaller || node.Time.Now - _freshAt <= tombstoneLifetime) return;
             _freshAt = node.Time.Now;
             foreach (IMigrationSource source in sources) source.DropUpTo(SlotSet.All, GetVersionAgo(tombstoneLifetime));
@@ -114,9 +116,15 @@ internal sealed class ResurrectionGuard(
         long outageDuration = node.Time.Now - outage.RemovedAt;
         return
             from source in sources
-            let unsafeSlots = source.GetSlotsWithDroppedTombstones(slots, GetVersionAgo(outageDuration + MaxSuspicionTime))
+            let unsafeSlots =
+                source.GetSlotsWithDroppedTombstones(slots, GetVersionAgo(outageDuration + MaxSuspicionTime))
             where !unsafeSlots.IsEmpty
-            select new MigrationRequest(unsafeSlots) { Group = source.Name, OutageMilliseconds = outageDuration, PartitionRank = outage.MinPartitionRank };
+            select new MigrationRequest(unsafeSlots)
+            {
+                Group = source.Name,
+                OutageMilliseconds = outageDuration,
+                PartitionRank = outage.MinPartitionRank,
+            };
     }
 
     /// <summary>
@@ -135,7 +143,11 @@ internal sealed class ResurrectionGuard(
         lock (_lock)
         {
             bool startedBeforeOutage = now - _startedAt > warning.OutageMilliseconds;
-            if (!isSmaller || !startedBeforeOutage || !_dropped.TryGetValue(warning.Group, out var last)) return SlotSet.Empty;
+            if (!isSmaller || !startedBeforeOutage || !_dropped.TryGetValue(warning.Group, out var last))
+            {
+                return SlotSet.Empty;
+            }
+
             SlotSet before = now - last.At > ReportWindow ? SlotSet.Empty : last.Slots;
             _dropped[warning.Group] = (before | slots, now);
             return slots - before;
@@ -147,7 +159,8 @@ internal sealed class ResurrectionGuard(
     /// <paramref name="warning"/> reports.
     /// </summary>
     public void DropOutdatedEntries(MigrationRequest warning, SlotSet slots) =>
-        sources.First(source => source.Name == warning.Group).DropUpTo(slots, GetVersionAgo(warning.OutageMilliseconds));
+        sources.First(source => source.Name == warning.Group)
+            .DropUpTo(slots, GetVersionAgo(warning.OutageMilliseconds));
 
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
@@ -160,7 +173,11 @@ internal sealed class ResurrectionGuard(
             uint partitionRank = ((uint)after.Members.Length << TieBreakerBits) | (ushort)after.RingChecksum;
             foreach (MemberLink link in before.Links.Where(link => after.FindLink(link.Member.Name) is null))
             {
-                if (_outages.Count == MaxTrackedOutages) _outages.Remove(_outages.MinBy(each => each.Value.RemovedAt).Key);
+                if (_outages.Count == MaxTrackedOutages)
+                {
+                    _outages.Remove(_outages.MinBy(each => each.Value.RemovedAt).Key);
+                }
+
                 _outages[link.Member.Name] = new Outage(now, ReturnedAt: null, partitionRank);
             }
 

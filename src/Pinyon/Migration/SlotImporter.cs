@@ -124,11 +124,19 @@ internal sealed class SlotImporter(
     public async ValueTask<PeerResult> HandleMigrationRequestAsync(PeerRequest request)
     {
         var migration = MigrationRequest.FromRequest(request);
-        if (migration.OutageMilliseconds == 0) resurrectionGuard.OnOutageReport(migration.Sender, migration.PartitionRank);
+        if (migration.OutageMilliseconds == 0)
+        {
+            resurrectionGuard.OnOutageReport(migration.Sender, migration.PartitionRank);
+        }
+
         ulong clock = request.Header.Clock;
         bool isRepeated = migration.TargetRunId == RunId && HasAcceptedTransfer(migration.Sender, clock);
         if (isRepeated) return new PeerResult(PeerStatus.Found, migration.Slots.ToBytes(), Version: RunId);
-        if (node.Clock.Now > request.Header.NotAfter) return new PeerResult(PeerStatus.DeadlineExceeded, Version: clock);
+        if (node.Clock.Now > request.Header.NotAfter)
+        {
+            return new PeerResult(PeerStatus.DeadlineExceeded, Version: clock);
+        }
+
         if (migration.IsLeaving && views.Current.FindLink(migration.Sender) is { } link) link.IsLeaving = true;
         if (node.IsLeaving) return new PeerResult(PeerStatus.NotFound);
 
@@ -143,7 +151,8 @@ internal sealed class SlotImporter(
 
         if (migration.OutageMilliseconds > 0) await ReimportAsync(migration);
         if (migration.TargetRunId == RunId) await AcceptTransferAsync(migration.Sender, migration.Slots, clock);
-        SlotSet accepted = migration.TargetRunId == RunId || migration is { IsOffer: true, IsLeaving: true } ? migration.Slots
+        SlotSet accepted = migration.TargetRunId == RunId || migration is { IsOffer: true, IsLeaving: true }
+            ? migration.Slots
             : migration.IsOffer ? migration.Slots.Where(current.IsFirstReachable)
             : SlotSet.Empty;
         uint side = resurrectionGuard.GetOutageReport(migration.Sender);
@@ -160,7 +169,8 @@ internal sealed class SlotImporter(
         {
             _multiOwnerSlots |= slots;
             SlotSet served = slots & view.ServedSlots & view.AssignedSlots;
-            return view.States.With(served, SlotState.Importing, view.FindLink(warning.Sender)?.Member).WithPartlyImported(served);
+            return view.States.With(served, SlotState.Importing, view.FindLink(warning.Sender)?.Member)
+                .WithPartlyImported(served);
         });
         resurrectionGuard.DropOutdatedEntries(warning, slots);
         Wake();
@@ -180,7 +190,9 @@ internal sealed class SlotImporter(
         lock (_lock)
         {
             if (_lastTransferClocks.GetValueOrDefault(source) == clock) return view.States;
-            if (_lastTransferClocks.Count == MaxTrackedSources) _lastTransferClocks.Clear(); // Most of these members left long ago.
+
+            // Most of these members left long ago.
+            if (_lastTransferClocks.Count == MaxTrackedSources) _lastTransferClocks.Clear();
             _lastTransferClocks[source] = clock;
             _slotsByCurrentOwner.Remove(source);
         }
@@ -214,10 +226,15 @@ internal sealed class SlotImporter(
     }
 
     private bool NeedsOwnerlessReport(MemberLink link) =>
-        link.CanAcceptSlots && GetOwnerlessReport(link) is not null && !views.Current.AssignedSlots.IsEmpty && !node.IsLeaving;
+        link.CanAcceptSlots
+        && GetOwnerlessReport(link) is not null
+        && !views.Current.AssignedSlots.IsEmpty
+        && !node.IsLeaving;
 
     private SlotSet? GetOwnerlessReport(MemberLink link) =>
-        _ownerlessAtStart is { } ownerless && ownerless.Count != link.ReportedOwnerlessSlots?.Count && node.Time.Now - _startedAt <= RecoveryWindow
+        _ownerlessAtStart is { } ownerless
+        && ownerless.Count != link.ReportedOwnerlessSlots?.Count
+        && node.Time.Now - _startedAt <= RecoveryWindow
             ? ownerless
             : null;
 
@@ -226,7 +243,8 @@ internal sealed class SlotImporter(
     {
         ClusterView view = views.Current;
         bool isImporting = !view.States.GetSlots(SlotState.Importing).IsEmpty;
-        MemberLink[] toQuery = [.. view.Links.Where(link => isImporting || !_queriedLinks.Contains(link) || NeedsOwnerlessReport(link))];
+        MemberLink[] toQuery =
+            [.. view.Links.Where(link => isImporting || !_queriedLinks.Contains(link) || NeedsOwnerlessReport(link))];
         SlotSet ownerless = await QueryAsync(view, toQuery);
         SlotSet confirmedOwnerless = ownerless & _ownerlessLastRound;
         // Read the states again, because some slots may have been transferred during the round.
@@ -235,7 +253,11 @@ internal sealed class SlotImporter(
         await views.UpdateSlotStatesAsync(now => WithCurrentOwners(now, confirmedOwnerless));
         if (!HasSlotWithUnknownOwner(views.Current)) _ownersKnown.TrySetResult();
         _ownerlessLastRound = ownerless;
-        if (!TryFinishImport(view)) return ownerless.Count > confirmedOwnerless.Count ? WorkRoundResult.Continue : WorkRoundResult.RetryLater;
+        if (!TryFinishImport(view))
+        {
+            return ownerless.Count > confirmedOwnerless.Count ? WorkRoundResult.Continue : WorkRoundResult.RetryLater;
+        }
+
         _ownerlessLastRound = SlotSet.Empty;
         return WorkRoundResult.Done;
     }
@@ -245,7 +267,9 @@ internal sealed class SlotImporter(
         lock (_lock)
         {
             ClusterView now = views.Current;
-            if (now.Members != view.Members || !now.States.GetSlots(SlotState.Importing).IsEmpty || _slotsByCurrentOwner.Count > 0
+            if (now.Members != view.Members
+                || !now.States.GetSlots(SlotState.Importing).IsEmpty
+                || _slotsByCurrentOwner.Count > 0
                 || now.Links.Any(NeedsOwnerlessReport))
             {
                 return false;
@@ -272,11 +296,17 @@ internal sealed class SlotImporter(
             return SlotSet.Empty;
         }
 
-        var import = new ImportRequest(view.AssignedSlots, view.Self.Name, RunId, IsStarting) { UptimeMilliseconds = node.Time.Now - _startedAt };
+        var import = new ImportRequest(view.AssignedSlots, view.Self.Name, RunId, IsStarting)
+        {
+            UptimeMilliseconds = node.Time.Now - _startedAt,
+        };
         Member[] removedMembers;
         lock (_lock) removedMembers = [.. _removedMembers.Where(member => view.FindLink(member.Name) is null)];
         KeyValuePair<string, SlotSet>[] replies = await Task.WhenAll(
-            [.. links.Select(link => QueryAsync(link, import)), .. removedMembers.Select(each => QueryAsync(each, import))]);
+            [
+                .. links.Select(link => QueryAsync(link, import)),
+                .. removedMembers.Select(each => QueryAsync(each, import)),
+            ]);
         (SlotSet served, SlotSet shared) = (SlotSet.Empty, _multiOwnerSlots);
         foreach ((_, SlotSet slots) in replies) (served, shared) = (served | slots, shared | (served & slots));
         _multiOwnerSlots = shared;
@@ -286,9 +316,16 @@ internal sealed class SlotImporter(
 
     private async Task<KeyValuePair<string, SlotSet>> QueryAsync(MemberLink link, ImportRequest import)
     {
-        import = import with { PartitionRank = resurrectionGuard.GetOutageReport(link.Member.Name), OwnerlessSlots = GetOwnerlessReport(link) };
+        import = import with
+        {
+            PartitionRank = resurrectionGuard.GetOutageReport(link.Member.Name),
+            OwnerlessSlots = GetOwnerlessReport(link),
+        };
         long startedAt = node.TimeProvider.GetTimestamp();
-        while (link.State is not LinkState.Down && !link.IsClosed && !views.IsDisposed && GetElapsedTime(startedAt) < RetryTimeout)
+        while (link.State is not LinkState.Down
+            && !link.IsClosed
+            && !views.IsDisposed
+            && GetElapsedTime(startedAt) < RetryTimeout)
         {
             try
             {
@@ -296,7 +333,9 @@ internal sealed class SlotImporter(
                 if (node.IsLeaving) import = import with { Sender = "" };
                 PeerReply reply = await link.AskAsync(CreateRequest(import), ReplyTimeout, CancellationToken.None);
                 if (import.IsStarting) await RecordCurrentOwnerAsync(link.Member, ReadSlots(reply));
-                if (reply.Results[0].Status is PeerStatus.Busy && import.IsStarting && GetElapsedTime(startedAt) < ConvergenceTimeout)
+                if (reply.Results[0].Status is PeerStatus.Busy
+                    && import.IsStarting
+                    && GetElapsedTime(startedAt) < ConvergenceTimeout)
                 {
                     await views.DelayAsync(RetryDelay);
                     continue;
@@ -323,7 +362,8 @@ internal sealed class SlotImporter(
     private Task RecordCurrentOwnerAsync(Member currentOwner, SlotSet slots) => slots.IsEmpty
         ? Task.CompletedTask
         : views.UpdateSlotStatesAsync(view => view.States.With(
-            (slots & view.States.GetSlots(SlotState.Importing)).Where(slot => view.States.FindCurrentOwner(slot) is null),
+            (slots & view.States.GetSlots(SlotState.Importing))
+                .Where(slot => view.States.FindCurrentOwner(slot) is null),
             SlotState.Importing,
             currentOwner));
 
@@ -346,7 +386,8 @@ internal sealed class SlotImporter(
         }
     }
 
-    private PeerRequest CreateRequest(ImportRequest import) => import.ToRequest(views.Current.RingChecksum, node.Clock.Now);
+    private PeerRequest CreateRequest(ImportRequest import) =>
+        import.ToRequest(views.Current.RingChecksum, node.Clock.Now);
 
     private static SlotSet ReadSlots(PeerReply reply) => SlotSet.FromBytes(reply.Results[0].Value.Span);
 
@@ -378,5 +419,6 @@ internal sealed class SlotImporter(
         lock (_lock) return _slotsByCurrentOwner.Values.Aggregate(SlotSet.Empty, static (all, slots) => all | slots);
     }
 
-    private bool HasSlotWithUnknownOwner(ClusterView view) => !(view.States.GetSlots(SlotState.Importing) - GetSlotsServedElsewhere()).IsEmpty;
+    private bool HasSlotWithUnknownOwner(ClusterView view) =>
+        !(view.States.GetSlots(SlotState.Importing) - GetSlotsServedElsewhere()).IsEmpty;
 }

@@ -98,7 +98,8 @@ internal sealed class SlotMigrator(
 
     // True in a name conflict. This node must not migrate slots then, because members would conclude that the other
     // node with this name is leaving.
-    private bool HasNameConflict => views.Membership is IJoinableMembershipProvider { NameConflict.IsCancellationRequested: true };
+    private bool HasNameConflict =>
+        views.Membership is IJoinableMembershipProvider { NameConflict.IsCancellationRequested: true };
 
     /// <summary>
     /// Triggers a check for slots to migrate, for example after a membership change or an import request.
@@ -123,7 +124,9 @@ internal sealed class SlotMigrator(
 
             // Wait for unresponsive members, because unmigrated slots and undelivered hints exist only on this node. Do
             // not wait for a member whose process has exited, because it may never return.
-            for (TimeSpan waited = default; waited < UnresponsiveMemberTimeout && HasUndeliveredData(waited); waited += PollInterval)
+            for (TimeSpan waited = default;
+                waited < UnresponsiveMemberTimeout && HasUndeliveredData(waited);
+                waited += PollInterval)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 await views.DelayAsync(PollInterval);
@@ -211,12 +214,17 @@ internal sealed class SlotMigrator(
         }
 
         SlotSet served = import.Slots & (views.Current.ServedSlots | MigratedSlots.Transferring);
-        bool isBusy = import.Slots.IsEmpty ? IsTransferringEntries() : link is null && (import.IsStarting || import.OwnerlessSlots is not null);
+        bool isBusy = import.Slots.IsEmpty
+            ? IsTransferringEntries()
+            : link is null && (import.IsStarting || import.OwnerlessSlots is not null);
         PeerStatus status = isBusy ? PeerStatus.Busy : PeerStatus.Found;
         return new PeerResult(status, served.ToBytes(), Flags: resurrectionGuard.GetOutageReport(import.Sender));
     }
 
-    private bool IsTransferringEntries() => views.IsChanging || activeMigrations.Plan is not null || resync.IsAnyBehind()
+    private bool IsTransferringEntries() =>
+        views.IsChanging
+        || activeMigrations.Plan is not null
+        || resync.IsAnyBehind()
         || !views.Current.States.GetSlots(SlotState.Importing).IsEmpty
         || MigrationPlan.GetPendingMigrations(views.Current, node.IsLeaving).Count > 0;
 
@@ -258,7 +266,8 @@ internal sealed class SlotMigrator(
 
             await Task.WhenAll(sources.Select(source => source.SendSlotsAsync(plan)));
             Throttle.Lift();
-            bool[] transferred = await Task.WhenAll(plan.Migrations.Select(migration => TransferOwnershipAsync(migration, plan)));
+            bool[] transferred =
+                await Task.WhenAll(plan.Migrations.Select(migration => TransferOwnershipAsync(migration, plan)));
             return transferred.Contains(true) ? WorkRoundResult.Continue : WorkRoundResult.RetryLater;
         }
         finally
@@ -299,7 +308,8 @@ internal sealed class SlotMigrator(
             !view.LiteMemberLinks.Contains(link) && (!isEmpty || link.HasReplied || waited < ReplyTimeout);
 
         bool HasNoReachableOwner(int slot) =>
-            view.States.FindCurrentOwner(slot) is not { } currentOwner || view.FindLink(currentOwner.Name) is null or { State: LinkState.Down };
+            view.States.FindCurrentOwner(slot) is not { } currentOwner
+            || view.FindLink(currentOwner.Name) is null or { State: LinkState.Down };
     }
 
     /// <summary>
@@ -322,7 +332,8 @@ internal sealed class SlotMigrator(
 
     private async Task<bool> TransferOwnershipAsync(SlotMigration migration, MigrationPlan plan)
     {
-        await WaitForCatchUpAsync(migration); // Let the target catch up as far as possible while this node still accepts writes.
+        // Let the target catch up as far as possible while this node still accepts writes.
+        await WaitForCatchUpAsync(migration);
         if (!migration.IsIntact || migration.Target.Hints.LastBatchFailed) return false;
         SlotSet slots = SlotSet.Empty;
         await views.UpdateSlotStatesAsync(view =>
@@ -335,7 +346,9 @@ internal sealed class SlotMigrator(
         if (slots.IsEmpty) return false;
 
         bool isTransferred = await WaitForCatchUpAsync(migration)
-            && await SendMigrationRequestAsync(migration.Target, new MigrationRequest(slots, TargetRunId: migration.TargetRunId)) is { Value.IsEmpty: false };
+            && await SendMigrationRequestAsync(
+                migration.Target, new MigrationRequest(slots, TargetRunId: migration.TargetRunId))
+                is { Value.IsEmpty: false };
         if (!isTransferred)
         {
             await views.UpdateSlotStatesAsync(view => view.States.With(
@@ -374,7 +387,11 @@ internal sealed class SlotMigrator(
         ClusterView view = views.Current;
         string name = link.Member.Name;
         message = message with { Sender = view.Self.Name, IsLeaving = node.IsLeaving };
-        if (message.OutageMilliseconds == 0) message = message with { PartitionRank = resurrectionGuard.GetOutageReport(name) };
+        if (message.OutageMilliseconds == 0)
+        {
+            message = message with { PartitionRank = resurrectionGuard.GetOutageReport(name) };
+        }
+
         (ulong clock, ulong notAfter) = (node.Clock.Now, 0);
         long startedAt = node.TimeProvider.GetTimestamp();
         while (link.State is not LinkState.Down && !link.IsClosed && !views.IsDisposed

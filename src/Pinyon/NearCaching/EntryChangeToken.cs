@@ -37,7 +37,11 @@ internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCo
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsValid(long now)
     {
-        if (now >= _expiresAt || changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges) return false;
+        if (now >= _expiresAt || changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges)
+        {
+            return false;
+        }
+
         _lease?.MarkUsed(now);
         return _lease is null || _lease.IsValid(now);
     }

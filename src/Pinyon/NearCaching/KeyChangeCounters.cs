@@ -32,7 +32,8 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
     /// </summary>
     /// <param name="key">The hash of the key.</param>
     public long GetCount(ulong key) =>
-        watermarks.RaiseCount + Volatile.Read(ref _groupCounter) + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
+        watermarks.RaiseCount + Volatile.Read(ref _groupCounter)
+        + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
 
     /// <summary>Increments the change counters of the given keys, which invalidates their L1 objects.</summary>
     /// <param name="items">The keys that are about to change. An empty array means all keys.</param>

@@ -36,7 +36,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="node">The node's shared clocks and counters.</param>
     public NearCacheCoordinator(
-        string group, long budget, HotKeyTracker hotKeys, InvalidationWatermarks watermarks, ViewPublisher views, NodeContext node)
+        string group,
+        long budget,
+        HotKeyTracker hotKeys,
+        InvalidationWatermarks watermarks,
+        ViewPublisher views,
+        NodeContext node)
     {
         _views = views;
         _node = node;
@@ -78,7 +83,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         // that was current during the request.
         long now = _node.Time.Now;
         cached = default;
-        return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease && Cache.TryRead(key.StoreKey, lease, now, out cached);
+        return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
+            && Cache.TryRead(key.StoreKey, lease, now, out cached);
     }
 
     /// <summary>
@@ -89,7 +95,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     {
         if (header.IsFinal) return default;
         long now = _node.Time.Now;
-        header = header with { LeaseHolder = view.Self.Name, RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now) };
+        header = header with
+        {
+            LeaseHolder = view.Self.Name,
+            RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now),
+        };
         return new NearCacheRequest(now, Cache.LastInvalidation);
     }
 
@@ -197,7 +207,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         cacheUntil = expiresAt == 0 ? cacheUntil : Math.Min(cacheUntil, expiresAt);
         if (cacheUntil > now)
         {
-            Cache.Add(key.StoreKey, result, new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt), cacheUntil, now);
+            Cache.Add(
+                key.StoreKey, result, new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt), cacheUntil, now);
         }
     }
 }

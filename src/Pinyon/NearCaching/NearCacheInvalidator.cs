@@ -140,7 +140,9 @@ internal sealed class NearCacheInvalidator(
         try
         {
             PeerReply reply = await link.AskAsync(
-                new PeerRequest(PeerOperation.Invalidate, group, header, keys), AcknowledgementTimeout, CancellationToken.None);
+                new PeerRequest(PeerOperation.Invalidate, group, header, keys),
+                AcknowledgementTimeout,
+                CancellationToken.None);
             return reply.Results.All(static result => PeerOperation.Invalidate.IsValidResult(default, result.Status));
         }
         catch (PeerException)

@@ -34,7 +34,8 @@ internal readonly struct NearCacheWriteScope : IDisposable
     }
 
     /// <summary>Starts a write scope for all keys of the group, and collects all lease holders.</summary>
-    public static NearCacheWriteScope BeginAll(TrackingTable table, long now) => new(table, items: null, table.BeginWriteAll(now));
+    public static NearCacheWriteScope BeginAll(TrackingTable table, long now) =>
+        new(table, items: null, table.BeginWriteAll(now));
 
     /// <summary>
     /// Ends the scope after all lease holders were invalidated: unregisters those holders and allows grants again.

@@ -59,7 +59,11 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
                 _disposed.Token);
             if (reply.LeaseId != 0 && reply.RingChecksum == view.RingChecksum)
             {
-                link.HeldLeases.ApplyGrant(view.RingChecksum, new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds), sentAt, node.Time.Now);
+                link.HeldLeases.ApplyGrant(
+                    view.RingChecksum,
+                    new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds),
+                    sentAt,
+                    node.Time.Now);
             }
         }
         catch (Exception exception) when (exception is PeerException or OperationCanceledException)

@@ -49,7 +49,10 @@ internal sealed class AtomicUpdater(
             // 1. Read the current entry. An append or set-range on a large value takes a separate path that does not
             //    copy it.
             if (TryUpdateLargeValue(item, notAfter) is { } changed) return changed;
-            if (!TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata)) return new PeerResult(PeerStatus.Busy);
+            if (!TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata))
+            {
+                return new PeerResult(PeerStatus.Busy);
+            }
 
             // 2. Check the preconditions and compute the new value.
             if (CheckPreconditions(item, lookup, metadata) is { } rejection) return rejection;
@@ -93,7 +96,8 @@ internal sealed class AtomicUpdater(
         long oldLength = exists ? metadata.Length : 0;
         long offset = update.Kind is PeerUpdateKind.Append ? oldLength : update.Amount;
         long length = Math.Max(oldLength, offset + item.Value.Length);
-        bool canUpdateInStore = length > PeerResult.MaxInlineValueLength && offset <= writer.MaxValueBytes - item.Value.Length
+        bool canUpdateInStore = length > PeerResult.MaxInlineValueLength
+            && offset <= writer.MaxValueBytes - item.Value.Length
             && WriteRules.IsConditionMet(item, lookup.VisibleVersion);
         if (!canUpdateInStore) return null;
 
@@ -102,7 +106,8 @@ internal sealed class AtomicUpdater(
 
         EntryPrefix prefix = exists ? new EntryPrefix { Tags = metadata.Tags.Span } : EntryMutator.CreatePrefix(item);
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
-        if (largeValues.TryWriteRange(item.Key, lookup.VisibleVersion, prefixBytes, offset, item.Value.Span) is not { } uncommitted)
+        if (largeValues.TryWriteRange(item.Key, lookup.VisibleVersion, prefixBytes, offset, item.Value.Span)
+            is not { } uncommitted)
         {
             return null;
         }
@@ -112,7 +117,9 @@ internal sealed class AtomicUpdater(
             WriteStatus status = exists
                 ? WriteChanged(item.Key, lookup, metadata, default, options, uncommitted)
                 : WriteNew(item, default, options, uncommitted);
-            return status is WriteStatus.Stored ? CreateResult(update, lookup, metadata, length, options.Version) : null;
+            return status is WriteStatus.Stored
+                ? CreateResult(update, lookup, metadata, length, options.Version)
+                : null;
         }
         finally
         {
@@ -136,11 +143,14 @@ internal sealed class AtomicUpdater(
             return lookup.State is not EntryState.TooLarge || largeValues.Reader.TryOpenPinned(item.Key, out lookup);
         }
 
-        lookup = item.Update.ChangesExpiration ? reader.Peek(item.Key, out metadata) : reader.Lookup(item.Key, out metadata);
+        lookup = item.Update.ChangesExpiration
+            ? reader.Peek(item.Key, out metadata)
+            : reader.Lookup(item.Key, out metadata);
         return true;
     }
 
-    private static PeerResult? CheckPreconditions(in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata)
+    private static PeerResult? CheckPreconditions(
+        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata)
     {
         PeerUpdate update = item.Update!;
         bool exists = lookup.VisibleVersion != 0;
@@ -206,7 +216,8 @@ internal sealed class AtomicUpdater(
             TimeToIdle = metadata.TimeToIdle,
         }, uncommitted).Status;
 
-    private WriteStatus SetExpiration(in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
+    private WriteStatus SetExpiration(
+        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
     {
         PeerUpdateKind kind = item.Update!.Kind;
         long expiresAt = kind is PeerUpdateKind.Persist ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
@@ -232,7 +243,9 @@ internal sealed class AtomicUpdater(
         };
         return writer.Write(item.Key, prefix, stored.AsSpan(EntryPrefix.Read(stored).Length), newOptions with
         {
-            ExpiresAt = keepsRefresh && expiresAt != 0 ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError) : expiresAt,
+            ExpiresAt = keepsRefresh && expiresAt != 0
+                ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError)
+                : expiresAt,
         }).Status;
     }
 
@@ -244,7 +257,8 @@ internal sealed class AtomicUpdater(
         ulong version,
         ReadOnlyMemory<byte> value = default)
     {
-        var resultMetadata = new PeerEntryMetadata(update.ChangesExpiration ? metadata.Length : length, lookup.VisibleVersion);
+        var resultMetadata =
+            new PeerEntryMetadata(update.ChangesExpiration ? metadata.Length : length, lookup.VisibleVersion);
         ReadOnlyMemory<byte> returned = update.Kind is PeerUpdateKind.Increment ? value : default;
         if (lookup.VisibleVersion == 0)
         {

@@ -70,9 +70,16 @@ internal sealed class EntryMutator(
     // started, so the value cannot override a later write or invalidation.
     private PeerResult SetWithLease(in PeerItem item, UncommittedEntry? received)
     {
-        if (reader.IsSuperseded(item.ExpectedVersion, CreatePrefix(item).Tags)) return new PeerResult(PeerStatus.NotFound);
-        WriteStatus status = Write(item, new WriteOptions(item.ExpectedVersion, When: Condition.IfNewer), received).Status;
-        return status is WriteStatus.ConditionFailed ? new(PeerStatus.NotFound) : ToResult(status, item.ExpectedVersion);
+        if (reader.IsSuperseded(item.ExpectedVersion, CreatePrefix(item).Tags))
+        {
+            return new PeerResult(PeerStatus.NotFound);
+        }
+
+        WriteStatus status =
+            Write(item, new WriteOptions(item.ExpectedVersion, When: Condition.IfNewer), received).Status;
+        return status is WriteStatus.ConditionFailed
+            ? new(PeerStatus.NotFound)
+            : ToResult(status, item.ExpectedVersion);
     }
 
     // Applies a conditional set as a compare-and-set loop: check the condition, write only if the entry is unchanged,

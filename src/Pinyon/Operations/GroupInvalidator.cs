@@ -75,7 +75,8 @@ internal sealed class GroupInvalidator(
             KeyValuePair<ulong, ulong>[] tags = watermarks.ToArray();
             if (tags.Length > 0)
             {
-                return tags.Chunk(GroupWatermarks.MaxTags).Select(part => new GroupWatermarks(group, all, otherTags, part));
+                return tags.Chunk(GroupWatermarks.MaxTags)
+                    .Select(part => new GroupWatermarks(group, all, otherTags, part));
             }
 
             return all > 0 || otherTags > 0 ? [new GroupWatermarks(group, all, otherTags, [])] : [];
@@ -126,7 +127,9 @@ internal sealed class GroupInvalidator(
         KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(watermark => CredibleOrZero(watermark.Value) > 0)];
         node.Clock.Next(tags.Select(watermark => watermark.Value).Append(Math.Max(all, otherTags)).Max());
         if (!watermarks.IsBehind(all, otherTags, tags)) return;
-        using NearCacheWriteScope writeScope = nearCache is null ? default : await nearCache.Invalidator.BeginWriteAllAsync();
+        using NearCacheWriteScope writeScope = nearCache is null
+            ? default
+            : await nearCache.Invalidator.BeginWriteAllAsync();
         watermarks.Raise(all, otherTags, tags);
         flights?.DetachAll();
     }
@@ -141,10 +144,12 @@ internal sealed class GroupInvalidator(
     {
         SlotSet storedSlots = after.GetStoredSlots(replicaCount);
         SlotSet needed = after.ServedSlots | (GetSpareSlots(before) & storedSlots)
-            .Where(slot => before.AnyPrecedingLink(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
+            .Where(slot =>
+                before.AnyPrecedingLink(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
         SlotSet returning = before.States.GetSlots(SlotState.Migrated) & after.States.GetSlots(SlotState.Importing);
         SlotSet reimported = returning - before.GetReplicaSlots(replicaCount);
-        SlotSet newlyStored = before.ExceptImportsFromLeavingMembers(storedSlots - before.GetStoredSlots(replicaCount) - after.AssignedSlots - needed);
+        SlotSet newlyStored = before.ExceptImportsFromLeavingMembers(
+            storedSlots - before.GetStoredSlots(replicaCount) - after.AssignedSlots - needed);
         SlotSet formerSpares = GetSpareSlots(before) - GetSpareSlots(after) - needed;
         InvalidateLeftovers(before, reimported | newlyStored | formerSpares);
         DetachLoads((after.AssignedSlots - before.AssignedSlots - before.ServedSlots)
@@ -161,11 +166,14 @@ internal sealed class GroupInvalidator(
         // In slots that this node now replicates, newer entries are replicas and not hints, so they need no protection.
         ForgetMigrated(after.GetReplicaSlots(replicaCount));
         DetachLoads(before.ServedSlots - after.ServedSlots);
-        InvalidateLeftovers(before, before.GetStoredSlots(replicaCount) - after.GetStoredSlots(replicaCount) - GetSpareSlots(after));
+        InvalidateLeftovers(
+            before, before.GetStoredSlots(replicaCount) - after.GetStoredSlots(replicaCount) - GetSpareSlots(after));
     }
 
     private SlotSet GetSpareSlots(ClusterView view) =>
-        replicaCount == 0 || view.States.SpareSlots.IsEmpty ? SlotSet.Empty : view.States.SpareSlots - view.GetStoredSlots(replicaCount);
+        replicaCount == 0 || view.States.SpareSlots.IsEmpty
+            ? SlotSet.Empty
+            : view.States.SpareSlots - view.GetStoredSlots(replicaCount);
 
     // Invalidates the entries that this node stored as a fallback for a member that has recovered. The most recent
     // entries are retained: they may still be on their way to the member, or be needed again if other nodes have
@@ -222,8 +230,10 @@ internal sealed class GroupInvalidator(
         {
             if (_postponed.Slots.IsEmpty || views.IsChanging) return;
             ClusterView view = views.Current;
-            SlotSet hintedSlots = GetPendingHints(view).Aggregate(SlotSet.Empty, static (all, each) => all | each.Slots);
-            SlotSet remaining = view.ExceptImportsFromLeavingMembers(_postponed.Slots - view.GetStoredSlots(replicaCount) - GetSpareSlots(view));
+            SlotSet hintedSlots =
+                GetPendingHints(view).Aggregate(SlotSet.Empty, static (all, each) => all | each.Slots);
+            SlotSet remaining = view.ExceptImportsFromLeavingMembers(
+                _postponed.Slots - view.GetStoredSlots(replicaCount) - GetSpareSlots(view));
             watermarks.RaiseSlots(remaining - hintedSlots, _postponed.Version);
             _postponed.Slots = remaining & hintedSlots;
         }

@@ -55,7 +55,8 @@ internal sealed class KeyWriter(
     /// Applies a write under the lock of the key's load lease, and revokes the lease if the write succeeds.
     /// </summary>
     /// <returns>The result, or null if the key has no active load lease and nothing was written.</returns>
-    private PeerResult? ApplyUnderLoadLease(PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
+    private PeerResult? ApplyUnderLoadLease(
+        PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
     {
         if (LoadLeases.Find(item.Key) is not { } lease) return null;
         PeerResult result;
@@ -105,7 +106,8 @@ internal sealed class KeyWriter(
         if (request.Operation is PeerOperation.Replicate) return intake.Receive(request, item, received);
 
         int slot = item.Key.Slot;
-        if (!views.WriteBarrier.IsCurrentEpoch(slot, epoch) && views.Current.ShouldRedirect(slot, request.Header, out PeerResult moved))
+        if (!views.WriteBarrier.IsCurrentEpoch(slot, epoch)
+            && views.Current.ShouldRedirect(slot, request.Header, out PeerResult moved))
         {
             return moved;
         }

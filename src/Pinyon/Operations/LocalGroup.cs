@@ -73,17 +73,21 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _views = views;
         _budgetBytes = budgetBytes;
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes);
-        long entryBytes = (hasNearCache ? NearCacheCoordinator.GetEntryBudget(budgetBytes) : budgetBytes) - budgetBytes / WatermarkMemoryDivisor;
+        long entryBytes = (hasNearCache ? NearCacheCoordinator.GetEntryBudget(budgetBytes) : budgetBytes)
+            - budgetBytes / WatermarkMemoryDivisor;
         _store = GroupStoreFactory.Create(options, entryBytes);
         _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
         _reader = new EntryReader(_store, _watermarks, node.Time);
         _largeValues = new LargeValueStore(
-            new LargeValueReader(_reader, node.TimeProvider), new LargeValueWriter(_store, node.Time, node.TimeProvider));
+            new LargeValueReader(_reader, node.TimeProvider),
+            new LargeValueWriter(_store, node.Time, node.TimeProvider));
         _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.Time);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         KeyScanner = new LocalKeyScanner(_store, _reader, node.Time, hasNoLoader: !options.HasLoader);
-        var writer = new EntryWriter(_store, node.Time) { MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes) };
-        var times = new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
+        var writer =
+            new EntryWriter(_store, node.Time) { MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes) };
+        var times =
+            new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         FlightTable? flights = options.HasLoader ? new FlightTable() : null;
         if (flights is not null)
         {
@@ -94,9 +98,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _readThrough = new ReadThroughLoader(options, loaded, flights, this, Counters, node.TimeProvider);
         }
 
-        NearCache = hasNearCache ? new NearCacheCoordinator(options.Name, budgetBytes, _hotKeys, _watermarks, views, node) : null;
+        NearCache = hasNearCache
+            ? new NearCacheCoordinator(options.Name, budgetBytes, _hotKeys, _watermarks, views, node)
+            : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, MaxLoadLeaseBytes, views, node);
-        Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node) { LoadLeases = LoadLeases };
+        Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node)
+        {
+            LoadLeases = LoadLeases,
+        };
         node.Watermarks.Add(Invalidator);
         var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.Time);
         Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
@@ -222,7 +231,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
         return lookup.State is EntryState.Found
-            ? PeerResultMapper.ToResult(lookup) with { Metadata = new PeerEntryMetadata(metadata.Length, TimeToIdle: metadata.TimeToIdle), NearCacheMilliseconds = 0 }
+            ? PeerResultMapper.ToResult(lookup) with
+            {
+                Metadata = new PeerEntryMetadata(metadata.Length, TimeToIdle: metadata.TimeToIdle),
+                NearCacheMilliseconds = 0,
+            }
             : new PeerResult(PeerStatus.NotFound);
     }
 
@@ -234,7 +247,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         EntryLookupResult lookup = _reader.Peek(key, out _);
         _hotKeys.Tick(_node.Time.Now); // Without a near cache, nothing else updates the set of hot keys.
-        PeerResult result = lookup.State is EntryState.Found ? PeerResultMapper.ToResult(lookup) : new PeerResult(PeerStatus.NotFound);
+        PeerResult result = lookup.State is EntryState.Found
+            ? PeerResultMapper.ToResult(lookup)
+            : new PeerResult(PeerStatus.NotFound);
         return result with
         {
             Value = NearCache is null ? default : LeaseHolderCodec.ToBytes(NearCache.GetHolderNames(key)),

@@ -42,14 +42,16 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Mono
         ulong position = scan.Cursor;
         do
         {
-            position = store.Scan(position, isBounded ? 1 : maxEntries - collector.Examined, time.Now, ref collector, ref collector);
+            position = store.Scan(
+                position, isBounded ? 1 : maxEntries - collector.Examined, time.Now, ref collector, ref collector);
         }
         while (position != 0 && collector.Examined < maxEntries && (!isBounded || collector.Bytes < MaxPageKeyBytes));
 
         return new PeerScanPage(position, collector.Count, collector.Keys);
     }
 
-    private struct PageCollector(EntryReader reader, ClusterView view, PeerScan scan, bool hasNoLoader) : IEntryFilter, IScanSink
+    private struct PageCollector(EntryReader reader, ClusterView view, PeerScan scan, bool hasNoLoader)
+        : IEntryFilter, IScanSink
     {
         private readonly KeyPattern _pattern = new(scan.Pattern);
 

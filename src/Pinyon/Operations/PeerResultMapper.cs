@@ -11,12 +11,13 @@ internal static class PeerResultMapper
 {
     public static PeerResult ToResult(in EntryLookupResult lookup) => lookup.State switch
     {
-        EntryState.Found => new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
-        {
-            NearCacheMilliseconds = lookup.NearCacheLifetime,
-            IsExpired = lookup.IsExpired,
-            Stream = lookup.Stream,
-        },
+        EntryState.Found =>
+            new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
+            {
+                NearCacheMilliseconds = lookup.NearCacheLifetime,
+                IsExpired = lookup.IsExpired,
+                Stream = lookup.Stream,
+            },
         EntryState.TooLarge => new PeerResult(PeerStatus.NotSent),
         _ => new PeerResult(PeerStatus.NotFound),
     };

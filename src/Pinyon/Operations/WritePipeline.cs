@@ -51,7 +51,11 @@ internal sealed class WritePipeline(
     {
         // 1. Check ownership: each item enters its slot's write barrier, or is redirected. A fallback node first checks
         //    whether the owner is really down.
-        if (request.Header is { FallbackRank: > 0, IsFinal: false }) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+        if (request.Header is { FallbackRank: > 0, IsFinal: false })
+        {
+            await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+        }
+
         var results = new PeerResult[request.Items.Length];
         int[] epochs = EnterBarrier(request, results, out bool isAnyAdmitted);
         if (!isAnyAdmitted) return results;
@@ -106,7 +110,9 @@ internal sealed class WritePipeline(
             ClusterView view = views.Current;
             bool isMoved = view.ShouldRedirect(slot, request.Header, out results[i]);
             bool mayWrite = !isMoved && !FallbackWritePolicy.IsRefused(view, request, i, out results[i]);
-            bool isPassedOn = mayWrite && node.IsLeaving && FallbackWritePolicy.TryRedirectToNextFallback(view, request, slot, out results[i]);
+            bool isPassedOn = mayWrite
+                && node.IsLeaving
+                && FallbackWritePolicy.TryRedirectToNextFallback(view, request, slot, out results[i]);
             if (mayWrite && !isPassedOn)
             {
                 isAnyAdmitted = true;
@@ -133,7 +139,9 @@ internal sealed class WritePipeline(
     private ValueTask<NearCacheWriteScope> InvalidateNearCachesAsync(PeerRequest request)
     {
         if (nearCache is null) return default;
-        return request.Operation.IsBroadcast() ? nearCache.Invalidator.BeginWriteAllAsync() : nearCache.Invalidator.BeginWriteAsync(request.Items);
+        return request.Operation.IsBroadcast()
+            ? nearCache.Invalidator.BeginWriteAllAsync()
+            : nearCache.Invalidator.BeginWriteAsync(request.Items);
     }
 
     private PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, ReceivedValue? received)

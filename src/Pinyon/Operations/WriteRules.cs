@@ -33,7 +33,8 @@ internal static class WriteRules
     /// <summary>
     /// Returns a "condition failed" result that reports the entry's current version, or 0 if there is no entry.
     /// </summary>
-    public static PeerResult ConditionFailed(ulong visibleVersion) => new(PeerStatus.ConditionFailed, Version: visibleVersion);
+    public static PeerResult ConditionFailed(ulong visibleVersion) =>
+        new(PeerStatus.ConditionFailed, Version: visibleVersion);
 
     /// <summary>
     /// Returns the result for a write that was rejected because its version would be past the write's deadline.

@@ -14,7 +14,8 @@ namespace Pinyon.Operations;
 /// <param name="largeValueWriter">Receives large values into the store.</param>
 /// <param name="replicated">Builds the entry prefix for a replicated value.</param>
 /// <param name="views">The source of the current cluster view.</param>
-internal sealed class WriteValueReceiver(LargeValueWriter largeValueWriter, ReplicaStore replicated, ViewPublisher views)
+internal sealed class WriteValueReceiver(
+    LargeValueWriter largeValueWriter, ReplicaStore replicated, ViewPublisher views)
 {
     /// <summary>
     /// Reads the streamed value of a write request into an uncommitted entry, or returns the reason for rejecting it.

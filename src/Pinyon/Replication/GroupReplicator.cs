@@ -89,7 +89,8 @@ internal sealed class GroupReplicator(
     /// </param>
     public async ValueTask ReplicateAsync(PeerRequest request, PeerResult[] results)
     {
-        if (request.Operation is PeerOperation.SetWithLoadLease && results[0] is { Status: PeerStatus.Stored } delivered)
+        if (request.Operation is PeerOperation.SetWithLoadLease
+            && results[0] is { Status: PeerStatus.Stored } delivered)
         {
             ReplicateLoads([new Flight(request.Items[0].Key, delivered.Version) { IsStored = true }]);
         }
@@ -99,16 +100,20 @@ internal sealed class GroupReplicator(
         if (ReplicaCount == 0 && request.Header.FallbackRank == 0) return;
         if (!options.WaitForReplicas) pending.RemoveAll(TryReplicateInBackground);
         var deadline = Deadline.After(timeout, node.TimeProvider);
-        var viewMismatchDeadline = Deadline.After(timeout < ViewMismatchTimeout ? timeout : ViewMismatchTimeout, node.TimeProvider);
+        var viewMismatchDeadline =
+            Deadline.After(timeout < ViewMismatchTimeout ? timeout : ViewMismatchTimeout, node.TimeProvider);
         while (pending.Count > 0)
         {
-            ReplicationOutcome[] outcomes = await ReplicateAsync(pending, request.Items, viewMismatchDeadline.Remaining > TimeSpan.Zero, deadline);
+            ReplicationOutcome[] outcomes =
+                await ReplicateAsync(pending, request.Items, viewMismatchDeadline.Remaining > TimeSpan.Zero, deadline);
             List<ReplicaWrite> retries = [];
             for (int i = 0; i < outcomes.Length; i++)
             {
                 ulong conflictingVersion = outcomes[i].ConflictingVersion;
                 ulong previousVersion = 0;
-                ulong version = conflictingVersion == 0 ? 0 : entries.Reissue(pending[i], conflictingVersion, out previousVersion);
+                ulong version = conflictingVersion == 0
+                    ? 0
+                    : entries.Reissue(pending[i], conflictingVersion, out previousVersion);
                 if (version != 0)
                 {
                     ref PeerResult result = ref results[pending[i].ItemIndex];
@@ -148,7 +153,10 @@ internal sealed class GroupReplicator(
             }
         }
 
-        foreach ((MemberLink replica, List<ReplicaWrite> loaded) in writes) replica.ReplicationQueue.Add(Sender, loaded);
+        foreach ((MemberLink replica, List<ReplicaWrite> loaded) in writes)
+        {
+            replica.ReplicationQueue.Add(Sender, loaded);
+        }
     }
 
     /// <summary>
@@ -234,7 +242,8 @@ internal sealed class GroupReplicator(
                 ref ReplicationOutcome outcome = ref outcomes[index];
                 if (result is { Status: PeerStatus.ConditionFailed, Version: var conflictingVersion })
                 {
-                    outcome = outcome with { ConflictingVersion = Math.Max(outcome.ConflictingVersion, conflictingVersion) };
+                    outcome =
+                        outcome with { ConflictingVersion = Math.Max(outcome.ConflictingVersion, conflictingVersion) };
                 }
                 else if (result is { Status: PeerStatus.Moved } && mayWait
                     && replica.Hints.IsEmpty)

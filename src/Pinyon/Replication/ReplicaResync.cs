@@ -44,7 +44,11 @@ internal sealed class ReplicaResync(
         if (_maxReplicaCount == 0) return;
         lock (_lock)
         {
-            if (runId == 0 || (_replicaStates.TryGetValue(link, out ReplicaState? known) && known.RunId == runId)) return;
+            if (runId == 0 || (_replicaStates.TryGetValue(link, out ReplicaState? known) && known.RunId == runId))
+            {
+                return;
+            }
+
             _replicaStates[link] = new ReplicaState(runId, SlotSet.Empty, link.Hints.ResyncGeneration);
         }
 
@@ -67,7 +71,8 @@ internal sealed class ReplicaResync(
         lock (_lock)
         {
             return view.Links.Any(link => link.CanAcceptSlots && (link.Hints.LastBatchFailed
-                || !(GetReplicatedSlots(view, link) - (_replicaStates.GetValueOrDefault(link)?.SyncedSlots ?? SlotSet.Empty)).IsEmpty));
+                || !(GetReplicatedSlots(view, link)
+                    - (_replicaStates.GetValueOrDefault(link)?.SyncedSlots ?? SlotSet.Empty)).IsEmpty));
         }
     }
 
@@ -99,14 +104,17 @@ internal sealed class ReplicaResync(
     private async Task<WorkRoundResult> ResyncNextAsync()
     {
         if ((FindScheduledResync() ?? FindOutOfSyncReplica()) is not { } resync) return WorkRoundResult.Done;
-        return activeMigrations.Plan is null && await ResyncAsync(resync) ? WorkRoundResult.Continue : WorkRoundResult.RetryLater;
+        return activeMigrations.Plan is null && await ResyncAsync(resync)
+            ? WorkRoundResult.Continue
+            : WorkRoundResult.RetryLater;
     }
 
     private async Task<bool> ResyncAsync(SlotMigration resync)
     {
         var plan = new MigrationPlan([resync]);
         await Task.WhenAll(
-            sources.Where(source => resync.IsReturnToOwner || source.ReplicaCount > 0).Select(source => source.SendSlotsAsync(plan)));
+            sources.Where(source => resync.IsReturnToOwner || source.ReplicaCount > 0)
+                .Select(source => source.SendSlotsAsync(plan)));
         if (!resync.IsIntact) return false;
         if (resync.IsReturnToOwner)
         {
@@ -116,12 +124,22 @@ internal sealed class ReplicaResync(
 
         lock (_lock)
         {
-            if (!_replicaStates.TryGetValue(resync.Target, out ReplicaState? known) || known.RunId != resync.TargetRunId) return false;
-            _replicaStates[resync.Target] = known.With(resync.Slots).RestrictTo(GetReplicatedSlots(views.Current, resync.Target));
+            if (!_replicaStates.TryGetValue(resync.Target, out ReplicaState? known)
+                || known.RunId != resync.TargetRunId)
+            {
+                return false;
+            }
+
+            _replicaStates[resync.Target] = known.With(resync.Slots)
+                .RestrictTo(GetReplicatedSlots(views.Current, resync.Target));
         }
 
         (long entries, long bytes) = plan.GetSentTotals(resync.Slots);
-        if (entries > 0) NodeLog.ReplicaResynced(node.Logger, resync.Target.Member.Name, resync.Slots.Count, entries, bytes);
+        if (entries > 0)
+        {
+            NodeLog.ReplicaResynced(node.Logger, resync.Target.Member.Name, resync.Slots.Count, entries, bytes);
+        }
+
         return true;
     }
 
@@ -131,7 +149,8 @@ internal sealed class ReplicaResync(
         let generation = link.Hints.ResyncGeneration
         let scheduled = link.Hints.ResyncSlots
         where link.CanAcceptSlots && !scheduled.IsEmpty
-        select new SlotMigration(link, scheduled, link.RunId) { ResyncGeneration = generation, IsReturnToOwner = true }).FirstOrDefault();
+        select new SlotMigration(link, scheduled, link.RunId) { ResyncGeneration = generation, IsReturnToOwner = true })
+            .FirstOrDefault();
 
     /// <summary>
     /// Returns the next reachable replica that is out of sync, with the slots that it lacks, or null if there is none.
@@ -160,7 +179,8 @@ internal sealed class ReplicaResync(
     /// <summary>
     /// Returns the slots that this node serves and for which the member behind <paramref name="link"/> is a replica.
     /// </summary>
-    private SlotSet GetReplicatedSlots(ClusterView view, MemberLink link) => view.ServedSlots & view.GetSlotsReplicatedTo(link, _maxReplicaCount);
+    private SlotSet GetReplicatedSlots(ClusterView view, MemberLink link) =>
+        view.ServedSlots & view.GetSlotsReplicatedTo(link, _maxReplicaCount);
 
     /// <summary>The synchronization state of one replica.</summary>
     /// <param name="RunId">The run ID of the replica's process.</param>

@@ -42,7 +42,9 @@ internal sealed class ReplicaStore(
     {
         ulong knownUntil = GetKnownUntil(write);
         EntryInfo info = default;
-        byte[]? stored = write.IsRemoval ? null : reader.ReadStored(write.Key, out info, PeerResult.MaxInlineValueLength);
+        byte[]? stored = write.IsRemoval
+            ? null
+            : reader.ReadStored(write.Key, out info, PeerResult.MaxInlineValueLength);
         item = stored is not null && IsReplicable(write, info, stored)
             ? CreateItem(write, stored, info, knownUntil)
             : CreateRemovalItem(write);
@@ -61,7 +63,11 @@ internal sealed class ReplicaStore(
         if (await largeValueReader.PinEntryAsync(write.Key, timeout, cancellationToken) is not { } pinned) return null;
         if (IsReplicable(write, pinned.Info, pinned.Prefix))
         {
-            return CreateItem(write, pinned.Prefix, pinned.Info, knownUntil) with { Value = default, Stream = pinned.Stream };
+            return CreateItem(write, pinned.Prefix, pinned.Info, knownUntil) with
+            {
+                Value = default,
+                Stream = pinned.Stream,
+            };
         }
 
         pinned.Stream?.Dispose();
@@ -102,7 +108,8 @@ internal sealed class ReplicaStore(
         return lookup.State is not EntryState.Absent && isRefused
             && writer.Expire(
                 write.Key,
-                new WriteOptions(version, 0, entry.RemoveAt, entry.TimeToIdle, Condition.IfVersion, previousVersion)).Status
+                new WriteOptions(
+                    version, 0, entry.RemoveAt, entry.TimeToIdle, Condition.IfVersion, previousVersion)).Status
                 is WriteStatus.Stored
             ? version
             : 0;
@@ -135,7 +142,9 @@ internal sealed class ReplicaStore(
 
         // A removal counts as a change only once. Otherwise two members that both serve a slot would forward it to each
         // other forever.
-        bool mayBeNew = state.IsRemoved && item.TimeToLive > 0 && state.Version > writer.GetTombstoneWatermark(item.Key);
+        bool mayBeNew = state.IsRemoved
+            && item.TimeToLive > 0
+            && state.Version > writer.GetTombstoneWatermark(item.Key);
         WriteResult result = state.IsRemoved ? Remove(item, state) : Write(item, state, received);
         hasChanged = result.Status is WriteStatus.Stored or WriteStatus.Removed
             || (result is { Status: WriteStatus.NotFound, CurrentVersion: 0 } && mayBeNew);
@@ -206,7 +215,8 @@ internal sealed class ReplicaStore(
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
-        return new PeerItem(write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
+        return new PeerItem(
+            write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
         {
             TimeToIdle = info.TimeToIdle,
             Tags = prefix.Tags.IsEmpty ? default : TagList.Decode(prefix.Tags),
@@ -215,7 +225,8 @@ internal sealed class ReplicaStore(
                 IsNegative = prefix.IsNegative,
                 IsProvisional = prefix.IsProvisional,
                 RefreshIn = ExpirationPolicy.ToRemaining(prefix.RefreshAt, now),
-                StaleIfError = ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
+                StaleIfError =
+                    ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
             },
         };
     }
@@ -261,11 +272,14 @@ internal sealed class ReplicaStore(
         item.Key,
         new WriteOptions(
             state.Version,
-            ExpiresAt: ExpirationPolicy.ToAbsolute(Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
+            ExpiresAt: ExpirationPolicy.ToAbsolute(
+                Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
             When: Condition.IfNewer));
 
     private bool IsRejectedByWatermark(in PeerItem item, ulong refusedBy) =>
-        item.ExpectedVersion != 0 && refusedBy >= item.ExpectedVersion && refusedBy == writer.GetTombstoneWatermark(item.Key);
+        item.ExpectedVersion != 0
+        && refusedBy >= item.ExpectedVersion
+        && refusedBy == writer.GetTombstoneWatermark(item.Key);
 
     // Returns true if this node already has the same entry, which can arrive twice. A tombstone with the same version
     // does not match, and wins over the entry.

@@ -98,7 +98,11 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
 
             bool hasNoSpace = result is { Status: PeerStatus.Busy, Version: 0 };
             bool isExhausted = ReplyDeadline.Remaining == TimeSpan.Zero || attempt >= PeerRequest.MaxDeadlineRejections;
-            if (hasNoSpace ? ReplyDeadline.Remaining == TimeSpan.Zero : isExhausted || !ShouldRetry(result)) return result;
+            if (hasNoSpace ? ReplyDeadline.Remaining == TimeSpan.Zero : isExhausted || !ShouldRetry(result))
+            {
+                return result;
+            }
+
             if (!hasNoSpace) continue;
             attempt--;
             await Task.Delay(GetRetryDelay(++refusals), node.TimeProvider, cancellationToken);
@@ -118,7 +122,8 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     // A background transfer gets extra time in proportion to its size, to allow for a slow network. After a timeout it
     // would have to start over.
     private Deadline GetDeadline(in PeerItem item) => IsBackground
-        ? Deadline.After(ReplyDeadline.Remaining + TimeSpan.FromSeconds(item.Length / (double)(4 << 20)), node.TimeProvider)
+        ? Deadline.After(
+            ReplyDeadline.Remaining + TimeSpan.FromSeconds(item.Length / (double)(4 << 20)), node.TimeProvider)
         : ReplyDeadline;
 
     private ValueTask<PeerReply> SendAsync(

@@ -47,7 +47,11 @@ internal sealed class ReplicationReceiver(
     {
         ClusterView view = views.Current;
         int slot = item.Key.Slot;
-        if (!AcceptsSlot(request, view, slot)) return new PeerResult(PeerStatus.Moved, Owner: view.GetCurrentOwner(slot));
+        if (!AcceptsSlot(request, view, slot))
+        {
+            return new PeerResult(PeerStatus.Moved, Owner: view.GetCurrentOwner(slot));
+        }
+
         if (watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
 
         uint flags = view.States[slot] is SlotState.Importing ? SlotImportingFlag : 0;
@@ -82,7 +86,8 @@ internal sealed class ReplicationReceiver(
         {
             replicator.ForwardToReplicas(write);
         }
-        else if (IsForCurrentOwner(request) && view.FindLink(view.GetCurrentOwner(write.Key.Slot).Name) is { } currentOwner)
+        else if (IsForCurrentOwner(request)
+            && view.FindLink(view.GetCurrentOwner(write.Key.Slot).Name) is { } currentOwner)
         {
             replicator.Sender.QueueForCurrentOwner(currentOwner, write with { IsFallbackWrite = true });
         }
@@ -93,8 +98,11 @@ internal sealed class ReplicationReceiver(
     // them again.
     private bool AcceptsSlot(PeerRequest request, ClusterView view, int slot) => IsForCurrentOwner(request)
         ? view.States[slot] is SlotState.Serving or SlotState.Importing
-        : view.StoresSlot(slot, replicator.ReplicaCount) || view.MayImportFromLeavingMember(slot) || view.IsFirstReachable(slot)
-            || (request.Header.RingChecksum == view.RingChecksum && view.StoresSlot(slot, ClusterView.MaxFallbackNodes));
+        : view.StoresSlot(slot, replicator.ReplicaCount)
+            || view.MayImportFromLeavingMember(slot)
+            || view.IsFirstReachable(slot)
+            || (request.Header.RingChecksum == view.RingChecksum
+                && view.StoresSlot(slot, ClusterView.MaxFallbackNodes));
 
     private static bool IsForCurrentOwner(PeerRequest request) => request.Header.IsFinal;
 }

@@ -80,7 +80,8 @@ internal sealed class ReplicationSender(
     /// <summary>Sends writes to a replica while the writer waits.</summary>
     /// <returns>One result for each write, which is null if there was no reply in time.</returns>
     public Task<PeerResult?[]> ReplicateAsync(MemberLink replica, ReplicaWrite[] writes, Deadline deadline) =>
-        ReplicateAsync(replica, writes, isBackground: false, deadline.Remaining, rateLimiter: null, CancellationToken.None);
+        ReplicateAsync(
+            replica, writes, isBackground: false, deadline.Remaining, rateLimiter: null, CancellationToken.None);
 
     /// <inheritdoc/>
     public void QueueHints(MemberLink replica, IReadOnlyList<ReplicaWrite> missed)
@@ -102,7 +103,10 @@ internal sealed class ReplicationSender(
     {
         if (views.IsDisposed) return;
         ClusterView view = views.Current;
-        foreach (MemberLink owner in view.Links) owner.Hints.ScheduleResync(this, slots & view.GetSlotsAssignedTo(owner), minVersion);
+        foreach (MemberLink owner in view.Links)
+        {
+            owner.Hints.ScheduleResync(this, slots & view.GetSlotsAssignedTo(owner), minVersion);
+        }
     }
 
     /// <inheritdoc/>
@@ -115,7 +119,8 @@ internal sealed class ReplicationSender(
 
     /// <summary>Sends a batch of a slot migration or resync, subject to the node's migration rate limit.</summary>
     /// <returns>The writes that the member did not accept.</returns>
-    public Task<IReadOnlyList<ReplicaWrite>> SendMigrationBatchAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
+    public Task<IReadOnlyList<ReplicaWrite>> SendMigrationBatchAsync(
+        MemberLink replica, IReadOnlyList<ReplicaWrite> writes) =>
         CatchUpAsync(replica, writes, BackgroundTimeout, node.MigrationRateLimiter);
 
     /// <inheritdoc cref="ReplicaStore.MayBeProvisional"/>
@@ -141,8 +146,13 @@ internal sealed class ReplicationSender(
         {
             ReplicaWrite[] sent = SelectWrites(writes, replica, isForCurrentOwner);
             if (sent.Length == 0) return [];
-            PeerResult?[] results = await ReplicateAsync(replica, sent, isBackground: true, timeout, rateLimiter, _disposed.Token);
-            if (rateLimiter is not null && TargetAlreadyServesSlot(replica, sent[0], results[0])) activeMigrations.Plan?.Throttle?.Lift();
+            PeerResult?[] results =
+                await ReplicateAsync(replica, sent, isBackground: true, timeout, rateLimiter, _disposed.Token);
+            if (rateLimiter is not null && TargetAlreadyServesSlot(replica, sent[0], results[0]))
+            {
+                activeMigrations.Plan?.Throttle?.Lift();
+            }
+
             if (!Array.Exists(results, NeedsRetry)) return [];
             if (isForCurrentOwner && replica.State is not LinkState.Down) await views.DelayAsync(RedirectDelay);
             return [.. sent.Where((write, i) => NeedsRetry(results[i]) && !TryRedirect(replica, write, results[i]))];
@@ -152,14 +162,19 @@ internal sealed class ReplicationSender(
     // Returns true if the migration target already serves the slot. Both members then serve it, so the migration must
     // finish at full speed.
     private bool TargetAlreadyServesSlot(MemberLink receiver, in ReplicaWrite write, PeerResult? result) =>
-        result is { Status: PeerStatus.Stored or PeerStatus.ConditionFailed, Flags: not ReplicationReceiver.SlotImportingFlag }
+        result is
+        {
+            Status: PeerStatus.Stored or PeerStatus.ConditionFailed,
+            Flags: not ReplicationReceiver.SlotImportingFlag,
+        }
         && activeMigrations.FindTarget(write.Key.Slot) == receiver;
 
     // Selects the writes to send to this member. Avoids a copy when all of them match, which is usual during a
     // migration.
     private ReplicaWrite[] SelectWrites(IReadOnlyList<ReplicaWrite> writes, MemberLink replica, bool isForCurrentOwner)
     {
-        Predicate<ReplicaWrite> isSent = write => write.IsForCurrentOwner == isForCurrentOwner && ShouldSend(replica, write);
+        Predicate<ReplicaWrite> isSent =
+            write => write.IsForCurrentOwner == isForCurrentOwner && ShouldSend(replica, write);
         ReplicaWrite[] all = writes as ReplicaWrite[] ?? [.. writes];
         return Array.TrueForAll(all, isSent) ? all : Array.FindAll(all, isSent);
     }
@@ -195,7 +210,9 @@ internal sealed class ReplicationSender(
     /// <param name="write">The write that was accepted while the owner was unreachable.</param>
     public void QueueForCurrentOwner(MemberLink? currentOwner, in ReplicaWrite write)
     {
-        List<MemberLink> members = currentOwner is null ? views.Current.GetReplicaLinks(write.Key.Slot, ReplicaCount) : [currentOwner];
+        List<MemberLink> members = currentOwner is null
+            ? views.Current.GetReplicaLinks(write.Key.Slot, ReplicaCount)
+            : [currentOwner];
         ReplicaWrite[] next = [write with { IsForCurrentOwner = currentOwner is not null }];
         foreach (MemberLink member in members) member.Hints.Add(this, next);
     }
@@ -209,7 +226,11 @@ internal sealed class ReplicationSender(
         ClusterView view = views.Current;
         int slot = write.Key.Slot;
         if (write.IsForCurrentOwner) return true;
-        if (activeMigrations.FindTarget(slot) == replica || (ReplicaCount > 0 && view.States.SpareSlots.Contains(slot))) return true;
+        if (activeMigrations.FindTarget(slot) == replica || (ReplicaCount > 0 && view.States.SpareSlots.Contains(slot)))
+        {
+            return true;
+        }
+
         return (write.IsFallbackWrite || view.StoresSlot(slot, options.ReplicaCount))
             && (view.GetOwnerLink(slot) == replica || GetRecipients(view, write).Contains(replica));
     }
@@ -271,7 +292,10 @@ internal sealed class ReplicationSender(
         foreach (ref readonly PeerResult? result in results.AsSpan())
         {
             if (result is { Status: PeerStatus.Stored }) replicated++;
-            if (result is { Status: PeerStatus.TooLarge or PeerStatus.NoSuchGroup or PeerStatus.DeadlineExceeded }) skipped++;
+            if (result is { Status: PeerStatus.TooLarge or PeerStatus.NoSuchGroup or PeerStatus.DeadlineExceeded })
+            {
+                skipped++;
+            }
         }
 
         Replicated.Add(replicated);

@@ -48,7 +48,8 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, MigrationThrot
         while (first < _pending.Count)
         {
             bool isThrottled = throttle is { IsActive: true };
-            int count = MeasureNextBatch(first, isThrottled ? MigrationThrottle.MaxEntriesPerCall : int.MaxValue, out long bytes);
+            int count = MeasureNextBatch(
+                first, isThrottled ? MigrationThrottle.MaxEntriesPerCall : int.MaxValue, out long bytes);
             if (first + count == _pending.Count && !isLast) break;
             if (isThrottled) await throttle!.WaitAsync(count, bytes);
             while (_inFlight.Count > 0

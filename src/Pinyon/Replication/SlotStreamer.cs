@@ -14,7 +14,8 @@ namespace Pinyon.Replication;
 /// <param name="watermarks">The group's invalidation watermarks.</param>
 /// <param name="sender">Sends the batches of entries.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks watermarks, ReplicationSender sender, NodeContext node) : IMigrationSource
+internal sealed class SlotStreamer(
+    EntryStore store, InvalidationWatermarks watermarks, ReplicationSender sender, NodeContext node) : IMigrationSource
 {
     // The scan collects keys for each target member, and a SendWindow sends them in batches. Each entry is read when
     // its batch is sent, so the target receives the latest state.
@@ -43,7 +44,8 @@ internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks wate
     public SlotSet GetSlotsWithDroppedTombstones(SlotSet slots, ulong version) =>
         slots.Where(slot => store.GetWatermark(slot % store.WatermarkCount) >= version);
 
-    public void ScheduleResync(MemberLink owner, SlotSet slots) => owner.Hints.ScheduleResync(sender, slots, minVersion: 1);
+    public void ScheduleResync(MemberLink owner, SlotSet slots) =>
+        owner.Hints.ScheduleResync(sender, slots, minVersion: 1);
 
     public long CountEntries(SlotSet slots)
     {
@@ -57,7 +59,8 @@ internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks wate
     public async Task SendSlotsAsync(MigrationPlan plan)
     {
         var windows = plan.Migrations.ToDictionary(
-            migration => migration.Target, migration => new SendWindow(writes => SendSlotsAsync(migration, writes, plan), plan.Throttle, node));
+            migration => migration.Target,
+            migration => new SendWindow(writes => SendSlotsAsync(migration, writes, plan), plan.Throttle, node));
         var collector = new KeyCollector(plan, windows, sender);
         CollectHotKeys(collector);
         ulong position = 0;
@@ -88,7 +91,9 @@ internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks wate
     private async Task SendSlotsAsync(SlotMigration migration, ReplicaWrite[] batch, MigrationPlan plan)
     {
         await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
-        IReadOnlyList<ReplicaWrite> writes = migration.IsReturnToOwner ? SelectWritesForOwner(migration.Target, batch) : batch;
+        IReadOnlyList<ReplicaWrite> writes = migration.IsReturnToOwner
+            ? SelectWritesForOwner(migration.Target, batch)
+            : batch;
         for (int i = 0; i < MaxAttempts && migration.Target.CanAcceptSlots; i++)
         {
             writes = await sender.SendMigrationBatchAsync(migration.Target, writes);
@@ -115,7 +120,8 @@ internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks wate
         SlotSet slotsForOwner = owner.Hints.PendingForOwner.Slots;
         return [.. batch
             .Where(write => write.Version >= minVersion)
-            .Select(write => write with { IsFallbackWrite = true, IsForCurrentOwner = slotsForOwner.Contains(write.Key.Slot) })];
+            .Select(write =>
+                write with { IsFallbackWrite = true, IsForCurrentOwner = slotsForOwner.Contains(write.Key.Slot) })];
     }
 
     /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
@@ -137,7 +143,8 @@ internal sealed class SlotStreamer(EntryStore store, InvalidationWatermarks wate
     /// <summary>
     /// A scan filter and sink that adds each key of a migrating slot to the send window of the slot's target.
     /// </summary>
-    private sealed class KeyCollector(MigrationPlan plan, Dictionary<MemberLink, SendWindow> windows, ReplicationSender sender)
+    private sealed class KeyCollector(
+        MigrationPlan plan, Dictionary<MemberLink, SendWindow> windows, ReplicationSender sender)
         : IEntryFilter, IScanSink
     {
         private readonly bool _isReturnToOwner = plan.Migrations is [{ IsReturnToOwner: true }];

@@ -12,7 +12,8 @@ namespace Pinyon.Replication;
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="sources">The groups whose entries are retained.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class SpareReplicaRetainer(ViewPublisher views, IReadOnlyList<IMigrationSource> sources, NodeContext node)
+internal sealed class SpareReplicaRetainer(
+    ViewPublisher views, IReadOnlyList<IMigrationSource> sources, NodeContext node)
     : IViewObserver
 {
     // When member c joins, a slot's preference list "b, a" becomes "b, c, a" or "c, b, a". Until b has sent all entries
@@ -47,7 +48,8 @@ internal sealed class SpareReplicaRetainer(ViewPublisher views, IReadOnlyList<IM
         SlotSet added = after.States.SpareSlots - before.States.SpareSlots;
         _spares = [.. _spares
             .Select(spare => spare with { Slots = spare.Slots & after.States.SpareSlots })
-            .Concat(before.Links.Select(owner => new SpareSlots(owner, added & before.GetSlotsAssignedTo(owner), node.Time.Now)))
+            .Concat(before.Links.Select(
+                owner => new SpareSlots(owner, added & before.GetSlotsAssignedTo(owner), node.Time.Now)))
             .Where(spare => !spare.Slots.IsEmpty)];
         if (!added.IsEmpty) _loop.Wake(ReleaseAsync);
     }
@@ -65,12 +67,14 @@ internal sealed class SpareReplicaRetainer(ViewPublisher views, IReadOnlyList<IM
 
     private async Task ReleaseAsync(SpareSlots spare)
     {
-        SlotSet done = node.Time.Now - spare.CreatedAt >= MaxRetention ? spare.Slots : await QueryOwnerAsync(spare) switch
-        {
-            OwnerState.Sending => SlotSet.Empty,
-            OwnerState.Failed => await SendSparesAsync(spare.Slots),
-            _ => spare.Slots,
-        };
+        SlotSet done = node.Time.Now - spare.CreatedAt >= MaxRetention
+            ? spare.Slots
+            : await QueryOwnerAsync(spare) switch
+            {
+                OwnerState.Sending => SlotSet.Empty,
+                OwnerState.Failed => await SendSparesAsync(spare.Slots),
+                _ => spare.Slots,
+            };
         if (!done.IsEmpty) await views.UpdateSlotStatesAsync(view => view.States.WithoutSpare(done));
     }
 
@@ -87,7 +91,9 @@ internal sealed class SpareReplicaRetainer(ViewPublisher views, IReadOnlyList<IM
             bool hasRestarted = owner.RestartCount != spare.OwnerRestartCount
                 || (owner.Member.RunId != 0 && owner.Member.RunId != result.Version);
             if (hasRestarted) return OwnerState.Failed;
-            return reply.RingChecksum != ringChecksum || result.Status is PeerStatus.Busy ? OwnerState.Sending : OwnerState.Done;
+            return reply.RingChecksum != ringChecksum || result.Status is PeerStatus.Busy
+                ? OwnerState.Sending
+                : OwnerState.Done;
         }
         catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
         {
@@ -106,12 +112,14 @@ internal sealed class SpareReplicaRetainer(ViewPublisher views, IReadOnlyList<IM
         var due = MigrationPlan.GroupByTarget(view, slots & view.States.SpareSlots, isLeaving: false);
         if (due.Count == 0) return SlotSet.Empty;
         var plan = new MigrationPlan([.. due.Select(pair => new SlotMigration(pair.Key, pair.Value, pair.Key.RunId))]);
-        await Task.WhenAll(sources.Where(source => source.ReplicaCount > 0).Select(source => source.SendSlotsAsync(plan)));
+        await Task.WhenAll(
+            sources.Where(source => source.ReplicaCount > 0).Select(source => source.SendSlotsAsync(plan)));
 
         view = views.Current;
         return plan.Migrations
             .Where(migration => migration is { IsIntact: true, HasQueuedHints: false })
-            .Select(migration => migration.Slots.Where(slot => MigrationPlan.FindTarget(view, slot, isLeaving: false) == migration.Target))
+            .Select(migration => migration.Slots.Where(
+                slot => MigrationPlan.FindTarget(view, slot, isLeaving: false) == migration.Target))
             .Aggregate(SlotSet.Empty, static (all, delivered) => all | delivered);
     }
 

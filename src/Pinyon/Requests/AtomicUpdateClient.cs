@@ -84,7 +84,8 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
         PeerResult result = await router.ExecuteAsync(PeerOperation.Touch, ItemMapper.ToItem(key), cancellationToken);
         if (result.Status is PeerStatus.NotFound) return null;
 
-        PeerEntryMetadata metadata = result.Metadata ?? throw new CacheException(CacheFailure.InvalidReply, UnexpectedReplyMessage);
+        PeerEntryMetadata metadata =
+            result.Metadata ?? throw new CacheException(CacheFailure.InvalidReply, UnexpectedReplyMessage);
         return new CacheEntryInfo(
             metadata.Length,
             result.Flags,
@@ -101,7 +102,8 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
             result.Value, result.Flags, GetMetadata(result).OldVersion, ItemMapper.ToTimeSpan(result.TimeToLive))
         : null;
 
-    private static PeerEntryMetadata GetMetadata(in PeerResult result) => result.Metadata ?? throw CreateOutcomeUnknown();
+    private static PeerEntryMetadata GetMetadata(in PeerResult result) =>
+        result.Metadata ?? throw CreateOutcomeUnknown();
 
     // Creates the error for an update that was sent, but whose reply does not show whether it was applied.
     private static CacheException CreateOutcomeUnknown() =>

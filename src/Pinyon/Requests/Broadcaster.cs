@@ -21,7 +21,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     //                           └──► version 7 is stored, and would be read if the owner failed
     //
     // The second round therefore sends the highest watermark to all members. Afterwards they share one watermark and
-    // issue only versions above it, so a later exchange of watermarks (WatermarkRegistry) cannot invalidate a newer write.
+    // issue only versions above it, so a later exchange of watermarks (WatermarkRegistry) cannot invalidate a newer
+    // write.
 
     // The membership can change during a broadcast. A member that joins meanwhile is included, because it may already
     // store older entries. A member that is leaving is included until it has migrated its slots.
@@ -46,10 +47,15 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         if (SkipUnreachableMembers && !failed.IsEmpty) deadline = CreateFollowUpDeadline();
         PeerHeader header = CreateHeader(deadline) with { RingChecksum = request.Header.RingChecksum };
-        request = request with { Header = header, Items = [item with { State = new PeerEntryState(highestWatermark) }] };
+        request =
+            request with { Header = header, Items = [item with { State = new PeerEntryState(highestWatermark) }] };
         if (deadline.Remaining > TimeSpan.Zero) await BroadcastAsync(request, failed, deadline, cancellationToken);
 
-        if (SkipUnreachableMembers && !failed.IsEmpty) await NotifyUnreachableAsync(request, [.. failed], cancellationToken);
+        if (SkipUnreachableMembers && !failed.IsEmpty)
+        {
+            await NotifyUnreachableAsync(request, [.. failed], cancellationToken);
+        }
+
         ThrowIfAnyFailed([.. failed.Where(IsFailure)]);
         if (watch is not null) watch.Result = RequestMeasurement.Done;
     }
@@ -61,9 +67,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     public Task RelayAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(request.BudgetTimeout, node.TimeProvider);
-        request = request with { Header = request.Header with { RingChecksum = views.Current.RingChecksum, IsFinal = true } };
+        request =
+            request with { Header = request.Header with { RingChecksum = views.Current.RingChecksum, IsFinal = true } };
         return Task.WhenAll(
-            views.CurrentAndDepartingLinks.Select(link => SendAsync(link, request, deadline, cancellationToken).AsTask()));
+            views.CurrentAndDepartingLinks.Select(
+                link => SendAsync(link, request, deadline, cancellationToken).AsTask()));
     }
 
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
@@ -76,7 +84,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     /// <param name="cancellationToken">Cancels waiting for replies.</param>
     /// <returns>The highest watermark that any member reported.</returns>
     private async ValueTask<ulong> BroadcastAsync(
-        PeerRequest request, ConcurrentQueue<MemberFailure> failed, Deadline deadline, CancellationToken cancellationToken)
+        PeerRequest request,
+        ConcurrentQueue<MemberFailure> failed,
+        Deadline deadline,
+        CancellationToken cancellationToken)
     {
         HashSet<MemberLink> contacted = [.. failed.Select(member => member.Link)];
         Task<ulong> self = ExecuteLocallyAsync();
@@ -84,7 +95,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         for (ClusterView? view = null; view != views.Current;)
         {
             view = views.Current;
-            ulong[] watermarks = await Task.WhenAll(views.CurrentAndDepartingLinks.Where(contacted.Add).Select(SendToMemberAsync));
+            ulong[] watermarks =
+                await Task.WhenAll(views.CurrentAndDepartingLinks.Where(contacted.Add).Select(SendToMemberAsync));
             highestWatermark = Math.Max(highestWatermark, watermarks.DefaultIfEmpty().Max());
         }
 
@@ -92,7 +104,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         async Task<ulong> SendToMemberAsync(MemberLink link)
         {
-            ItemOutcome answer = FailureMapper.ResolveStatus(await SendAsync(link, request, deadline, cancellationToken));
+            ItemOutcome answer =
+                FailureMapper.ResolveStatus(await SendAsync(link, request, deadline, cancellationToken));
 
             // A lite member may have different groups. If it lacks this group, it has nothing to invalidate.
             if (link.Member.Weight == 0 && answer.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
@@ -111,13 +124,15 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // from this node, so another member is asked to relay the request (ring 0 forces the relay). Or the member may be
     // reconnecting and have received the watermarks just before this one was raised, so the watermark is also sent to
     // it directly, without a deadline.
-    private async Task NotifyUnreachableAsync(PeerRequest request, MemberFailure[] failed, CancellationToken cancellationToken)
+    private async Task NotifyUnreachableAsync(
+        PeerRequest request, MemberFailure[] failed, CancellationToken cancellationToken)
     {
         MemberLink[] unreachable = [.. failed.Select(member => member.Link)];
         Task pings = Task.WhenAll(unreachable
             .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down })
             .Select(link => link.ProbeAsync()));
-        PeerRequest watermarkRequest = request with { Header = request.Header with { IsFinal = true, NotAfter = ulong.MaxValue } };
+        PeerRequest watermarkRequest =
+            request with { Header = request.Header with { IsFinal = true, NotAfter = ulong.MaxValue } };
         foreach (MemberLink link in unreachable) _ = link.TrySendAsync(watermarkRequest, views.OldViewTimeout);
         if (views.Current.Links.Except(unreachable).FirstOrDefault() is { } other)
         {
@@ -136,10 +151,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private PeerHeader CreateHeader(Deadline deadline)
     {
         ulong now = node.Clock.Now;
-        return new PeerHeader(views.Current.RingChecksum, now, IsFinal: false, HybridClock.Add(now, deadline.Remaining));
+        return new PeerHeader(
+            views.Current.RingChecksum, now, IsFinal: false, HybridClock.Add(now, deadline.Remaining));
     }
 
-    private bool IsFailure(MemberFailure member) => views.CurrentAndDepartingLinks.Contains(member.Link) && !(SkipUnreachableMembers && MaySkip(member.Link));
+    private bool IsFailure(MemberFailure member) =>
+        views.CurrentAndDepartingLinks.Contains(member.Link) && !(SkipUnreachableMembers && MaySkip(member.Link));
 
     // Returns whether a failed member can be ignored: either it is a lite member, whose near-cache entries the owners
     // have already invalidated, or it is down while some slot owner is still up.
@@ -159,7 +176,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             }
             catch (PeerException exception)
             {
-                return new ItemOutcome(default, FailureMapper.ToException(exception, request.Operation, request.Items[0]));
+                return new ItemOutcome(
+                    default, FailureMapper.ToException(exception, request.Operation, request.Items[0]));
             }
 
             if (answer.Result.Status is not PeerStatus.DeadlineExceeded || attempt == PeerRequest.MaxDeadlineRejections

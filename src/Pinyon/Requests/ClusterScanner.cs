@@ -134,7 +134,11 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     private static int FindMemberIndex(ClusterView view, string? name)
     {
         int memberIndex = 0;
-        while (memberIndex < view.Members.Length && string.CompareOrdinal(view.Members[memberIndex].Name, name) < 0) memberIndex++;
+        while (memberIndex < view.Members.Length && string.CompareOrdinal(view.Members[memberIndex].Name, name) < 0)
+        {
+            memberIndex++;
+        }
+
         return memberIndex;
     }
 }

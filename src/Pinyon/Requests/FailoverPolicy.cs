@@ -43,7 +43,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
-    public async ValueTask<List<Batch<RequestTarget>>> PlanRetriesAsync(RoutedRequest call, CancellationToken cancellationToken)
+    public async ValueTask<List<Batch<RequestTarget>>> PlanRetriesAsync(
+        RoutedRequest call, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> possiblyRecovered = [];
         HashSet<MemberLink> broken = [];
@@ -79,7 +80,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// <summary>
     /// Returns whether the item is a write that the unreachable member may have applied or may still apply.
     /// </summary>
-    private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome answer) => answer.MayBeApplied && call.Operation.IsWrite();
+    private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome answer) =>
+        answer.MayBeApplied && call.Operation.IsWrite();
 
     private static RequestTarget? SelectRetryTarget(RoutedRequest call, int index, HashSet<MemberLink> broken)
     {
@@ -91,7 +93,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         if (IsInDoubtWrite(call, answer)) call.SaveFirstError(index);
 
         RequestTarget next = call.GetTarget(index);
-        bool isRefusalFinal = answer.IsRefused && next.Rank >= answer.Rank && call.Operation.DependsOnEntry(call.Items[index]);
+        bool isRefusalFinal = answer.IsRefused
+            && next.Rank >= answer.Rank
+            && call.Operation.DependsOnEntry(call.Items[index]);
         return isRefusalFinal ? null : next;
     }
 }

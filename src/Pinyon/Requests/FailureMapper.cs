@@ -42,7 +42,8 @@ internal static class FailureMapper
         if (operation.IsValidResult(item, result.Status)) return new ItemOutcome(result);
 
         string message = $"The member replied {result.Status}, which is not a valid reply to a {operation} request.";
-        return new ItemOutcome(default, ToException(new PeerException(PeerFailure.InvalidMessage, message), operation, item));
+        return new ItemOutcome(
+            default, ToException(new PeerException(PeerFailure.InvalidMessage, message), operation, item));
     }
 
     private static CacheException ToException(PeerException exception)
@@ -62,24 +63,28 @@ internal static class FailureMapper
     /// Converts an outcome with a failure status, such as "moved" or "busy", into an outcome with the matching
     /// exception. Other outcomes are returned unchanged.
     /// </summary>
-    public static ItemOutcome ResolveStatus(ItemOutcome answer) => answer.Error is not null ? answer : answer.Result.Status switch
-    {
-        PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
-        PeerStatus.DeadlineExceeded => Fail(
-            CacheFailure.DeadlineExceeded, "The write reached the key's owner after its deadline. Check the members' clocks."),
-        PeerStatus.TooLarge => Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
-        PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
-        PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
-        PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(answer.Result.Value.Span)),
-        PeerStatus.Busy => Fail(
-            CacheFailure.Busy,
-            "The key's owner is overloaded: it could not start the load in time, or has no free space for the value."),
-        PeerStatus.TimedOut => Fail(CacheFailure.TimedOut, "The key was not loaded in time."),
-        PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
-        PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
-        PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
-        _ => answer,
-    };
+    public static ItemOutcome ResolveStatus(ItemOutcome answer) =>
+        answer.Error is not null ? answer : answer.Result.Status switch
+        {
+            PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
+            PeerStatus.DeadlineExceeded => Fail(
+                CacheFailure.DeadlineExceeded,
+                "The write reached the key's owner after its deadline. Check the members' clocks."),
+            PeerStatus.TooLarge =>
+                Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
+            PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
+            PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
+            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(answer.Result.Value.Span)),
+            PeerStatus.Busy => Fail(
+                CacheFailure.Busy,
+                "The key's owner is overloaded: it could not start the load in time, "
+                    + "or has no free space for the value."),
+            PeerStatus.TimedOut => Fail(CacheFailure.TimedOut, "The key was not loaded in time."),
+            PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
+            PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
+            PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
+            _ => answer,
+        };
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
     // An update that returns the old value is excluded, because its reply may have caused the rejection.

@@ -54,7 +54,8 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (!isStableLocalKey && call.ReadLease is null) return (result, null);
-        changeToken?.Grant(call.ReadLease, sentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime));
+        changeToken?.Grant(
+            call.ReadLease, sentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime));
         return (result, changeToken);
     }
 
@@ -69,5 +70,6 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
     /// <exception cref="CacheException">The operation failed on some members, which the message lists.</exception>
     public ValueTask ClearAsync(string? tag, CancellationToken cancellationToken) => tag is null
         ? _broadcaster.BroadcastAsync(PeerOperation.Clear, default, router.CreateDeadline(), cancellationToken)
-        : _broadcaster.BroadcastAsync(PeerOperation.RemoveTag, new PeerItem(tag), router.CreateDeadline(), cancellationToken);
+        : _broadcaster.BroadcastAsync(
+            PeerOperation.RemoveTag, new PeerItem(tag), router.CreateDeadline(), cancellationToken);
 }

@@ -12,13 +12,17 @@ namespace Pinyon.Requests;
 /// </summary>
 internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher views, NodeContext node)
 {
-    public async ValueTask HandleAsync(RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken)
+    public async ValueTask HandleAsync(
+        RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken)
     {
         PeerItem[] items = call.GetItems(batch.Indexes);
-        var header = new PeerHeader(call.View.RingChecksum, node.Clock.Now, batch.Target.IsFinal, NotAfter: ulong.MaxValue)
+        var header = new PeerHeader(
+            call.View.RingChecksum, node.Clock.Now, batch.Target.IsFinal, NotAfter: ulong.MaxValue)
         {
             FallbackRank = batch.Target.Rank,
-            WaitMilliseconds = call.Operation is PeerOperation.AcquireLoadLease ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0,
+            WaitMilliseconds = call.Operation is PeerOperation.AcquireLoadLease
+                ? (long)call.Deadline.WaitTimeout.TotalMilliseconds
+                : 0,
         };
         if (!call.Operation.IsWrite() && RedirectForeignItems(call, batch, header) is { Count: > 0 } moved)
         {
@@ -33,7 +37,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
             PeerOperation.Load or PeerOperation.Get => await ReadAsync(call, items, cancellationToken),
             PeerOperation.Touch => [.. items.Select(item => localGroup.Touch(item.Key))],
             PeerOperation.Explain => [.. items.Select(item => localGroup.Explain(item.Key))],
-            _ when call.Operation.IsLoadLeaseOperation() => [await localGroup.LoadLeases.HandleAsync(request, cancellationToken)],
+            _ when call.Operation.IsLoadLeaseOperation() =>
+                [await localGroup.LoadLeases.HandleAsync(request, cancellationToken)],
             _ => await localGroup.Writes.WriteAsync(request, cancellationToken),
         };
         if (!call.StreamsLargeValue && results[0].Stream is not null)
@@ -69,7 +74,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
     private async ValueTask<PeerResult[]> ReadAsync(
         RoutedRequest call, PeerItem[] items, CancellationToken cancellationToken)
     {
-        if (call.StreamsLargeValue && localGroup.Lookup(items[0].Key, PeerResult.MaxInlineValueLength).State is EntryState.TooLarge)
+        if (call.StreamsLargeValue
+            && localGroup.Lookup(items[0].Key, PeerResult.MaxInlineValueLength).State is EntryState.TooLarge)
         {
             EntryLookupResult lookup = localGroup.Open(items[0].Key);
             if (!lookup.IsMissing) return [PeerResultMapper.ToResult(lookup)];
@@ -77,7 +83,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
 
         if (call.Operation is PeerOperation.Get || !localGroup.HasLoader)
         {
-            return [.. items.Select(item => localGroup.CheckUnchanged(item) ?? PeerResultMapper.ToResult(localGroup.Lookup(item.Key)))];
+            return [.. items.Select(
+                item => localGroup.CheckUnchanged(item) ?? PeerResultMapper.ToResult(localGroup.Lookup(item.Key)))];
         }
 
         ValueTask<LoadOutcome[]> load = localGroup.LoadAsync(
@@ -89,7 +96,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
         }
         finally
         {
-            if (isAsynchronous) await Task.Yield(); // Leave the loader's thread, because the caller's continuation may block.
+            // Leave the loader's thread, because the caller's continuation may block.
+            if (isAsynchronous) await Task.Yield();
         }
     }
 }

@@ -52,7 +52,11 @@ internal sealed class PeerRequestSender(
             {
                 SentRequest sent = CreateRequest(call, pending, batch.Target, ++attempts);
                 PeerReply reply = await SendAsync(call, batch.Target, sent.Request, cancellationToken);
-                if (!call.StreamsLargeValue && reply.IsStreamed) reply = await ReadToEndAsync(call, reply, cancellationToken);
+                if (!call.StreamsLargeValue && reply.IsStreamed)
+                {
+                    reply = await ReadToEndAsync(call, reply, cancellationToken);
+                }
+
                 pending = ProcessReply(call, pending, batch.Target, sent, reply);
             }
         }
@@ -74,7 +78,8 @@ internal sealed class PeerRequestSender(
         // Charge the buffer to the reassembly budget only while it is being filled. After that, the memory belongs to
         // the caller.
         long length = reply.Results[0].Length;
-        using BudgetReservation? share = await reassemblyBudget.ReserveAsync(length, call.Deadline.Remaining, cancellationToken);
+        using BudgetReservation? share =
+            await reassemblyBudget.ReserveAsync(length, call.Deadline.Remaining, cancellationToken);
         if (share is null)
         {
             reply.Dispose();
@@ -106,7 +111,8 @@ internal sealed class PeerRequestSender(
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
         ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call)) : 0;
         long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
-        var header = new PeerHeader(call.View.RingChecksum, now, target.IsFinal, notAfter, wait) { FallbackRank = target.Rank };
+        var header =
+            new PeerHeader(call.View.RingChecksum, now, target.IsFinal, notAfter, wait) { FallbackRank = target.Rank };
         NearCacheRequest nearCacheRequest = default;
         if (call.Operation.IsNearCacheable() && nearCache is not null && target is { Rank: 0, Link: { } link })
         {
@@ -125,7 +131,11 @@ internal sealed class PeerRequestSender(
     public IReadOnlyList<int> ProcessReply(
         RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, in SentRequest sent, PeerReply reply)
     {
-        if (target.Link is { } link) call.ReadLease = nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply);
+        if (target.Link is { } link)
+        {
+            call.ReadLease = nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply);
+        }
+
         if (call.Operation.IsRead()) CountReads(reply);
         return call.RecordReply(indexes, reply, target, mayRetry: sent.Attempts < PeerRequest.MaxDeadlineRejections);
     }
@@ -147,7 +157,9 @@ internal sealed class PeerRequestSender(
     {
         call.SentAt = node.Time.Now;
         TimeSpan remaining = call.Deadline.Remaining;
-        return remaining > FailoverPolicy.WriteAttemptTimeout && call.IsSmallAndUnconditional ? FailoverPolicy.WriteAttemptTimeout : remaining;
+        return remaining > FailoverPolicy.WriteAttemptTimeout && call.IsSmallAndUnconditional
+            ? FailoverPolicy.WriteAttemptTimeout
+            : remaining;
     }
 
     private ValueTask<PeerReply> SendAsync(
@@ -171,7 +183,8 @@ internal sealed class PeerRequestSender(
         catch (PeerException exception)
         {
             node.Counters.PeerErrors.Add(1);
-            bool isBroken = exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, WasNeverSent: false };
+            bool isBroken =
+                exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, WasNeverSent: false };
             if (isBroken && call.Operation.IsWrite() && call.IsSmallAndUnconditional)
             {
                 await ThrowIfGoneAsync(peer, call.Deadline, cancellationToken);

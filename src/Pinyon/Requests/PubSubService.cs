@@ -72,7 +72,11 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         if (!GetSubscribers(item.Key).Any()) return new PeerResult(PeerStatus.NotFound);
         try
         {
-            if (Interlocked.Increment(ref _activeMessages) > MaxConcurrentMessages) return new PeerResult(PeerStatus.Busy);
+            if (Interlocked.Increment(ref _activeMessages) > MaxConcurrentMessages)
+            {
+                return new PeerResult(PeerStatus.Busy);
+            }
+
             // Switch threads: a subscriber may block, and the read loop of a peer connection must not.
             await Task.Yield();
             await NotifySubscribersAsync(item);
@@ -104,8 +108,11 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
             if (link.HasExited) await link.ProbeAsync().WaitAsync(cancellationToken);
             using PeerReply reply = await link.AskAsync(request, timeout, cancellationToken);
             return reply.Results[0].Status is PeerStatus.Busy
-                ? new CacheException(CacheFailure.Busy, $"The subscribers are busy with {MaxConcurrentMessages} messages.")
-                : FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0])).Error;
+                ? new CacheException(
+                    CacheFailure.Busy, $"The subscribers are busy with {MaxConcurrentMessages} messages.")
+                : FailureMapper
+                    .ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]))
+                    .Error;
         }
         catch (PeerException exception)
         {

@@ -24,9 +24,9 @@ internal sealed class RequestRouter(
     //   retry at A, marked final  ◄────────  "moved to A" (by B's ring)
     //   final: serve it, whatever A's view says
     //
-    // A final request is redirected again in only two cases: while the slot is migrating (SlotMigrator) and the receiver
-    // no longer has it or does not have it yet, and for one second while the receiver may be waiting for membership to
-    // converge (ConvergenceDelay). The caller then keeps following redirects until its deadline.
+    // A final request is redirected again in only two cases: while the slot is migrating (SlotMigrator) and the
+    // receiver no longer has it or does not have it yet, and for one second while the receiver may be waiting for
+    // membership to converge (ConvergenceDelay). The caller then keeps following redirects until its deadline.
     //
     // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
     // node:
@@ -43,7 +43,8 @@ internal sealed class RequestRouter(
     private static readonly TimeSpan MaxRedirectDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
-    private readonly PeerRequestSender _sender = new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
+    private readonly PeerRequestSender _sender =
+        new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
     private readonly LocalRequestHandler _localHandler = new(localGroup, views, node);
     private readonly FailoverPolicy _failover = new(views, node);
 
@@ -79,9 +80,12 @@ internal sealed class RequestRouter(
         bool isOwnerReachable = view.ChooseTarget(key.Slot, out MemberLink? link) == 0;
         if (view.IsServing(key.Slot))
         {
-            EntryLookupResult lookup = LocalGroup.Lookup(key, streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue);
+            EntryLookupResult lookup =
+                LocalGroup.Lookup(key, streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue);
             if (lookup.State is EntryState.Found) return new(ItemMapper.ToEntry(lookup));
-            bool isDefiniteMiss = lookup.IsMissing ? !load || !LocalGroup.HasLoader : lookup.State is EntryState.NegativeHit;
+            bool isDefiniteMiss = lookup.IsMissing
+                ? !load || !LocalGroup.HasLoader
+                : lookup.State is EntryState.NegativeHit;
             if (isDefiniteMiss) return new((CacheEntry?)null);
         }
         else if (isOwnerReachable && link is not null && _nearCache is not null
@@ -91,7 +95,10 @@ internal sealed class RequestRouter(
         }
 
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        var call = new RoutedRequest(view, operation, [new PeerItem(key)], CreateDeadline()) { StreamsLargeValue = streamLargeValue };
+        var call = new RoutedRequest(view, operation, [new PeerItem(key)], CreateDeadline())
+        {
+            StreamsLargeValue = streamLargeValue,
+        };
         return RouteSingleAsync(call, static result => ItemMapper.ToEntry(result), cancellationToken);
     }
 
@@ -116,7 +123,8 @@ internal sealed class RequestRouter(
     /// <inheritdoc cref="ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
     public ValueTask<PeerResult> ExecuteAsync(RoutedRequest call, CancellationToken cancellationToken) =>
         node.Meter.StartRequest(call.Operation, LocalGroup.Name) is { } watch
-            ? watch.CompleteAsync(RouteSingleAsync(call, static result => result, cancellationToken), ResultTags.ForSingle)
+            ? watch.CompleteAsync(
+                RouteSingleAsync(call, static result => result, cancellationToken), ResultTags.ForSingle)
             : RouteSingleAsync(call, static result => result, cancellationToken);
 
     /// <summary>
@@ -166,7 +174,11 @@ internal sealed class RequestRouter(
                 pending = _sender.RecordFailure(call, pending, target, exception);
             }
 
-            if (pending.Count > 0) await _sender.SendBatchAsync(call, RoutedRequest.CreateSingleBatch(target), attempts: 1, cancellationToken);
+            if (pending.Count > 0)
+            {
+                await _sender.SendBatchAsync(
+                    call, RoutedRequest.CreateSingleBatch(target), attempts: 1, cancellationToken);
+            }
         }
         else
         {
@@ -186,7 +198,9 @@ internal sealed class RequestRouter(
 
         // 2b. Resend items whose member was unreachable to the member that serves the slot now. That member may
         // redirect them again.
-        for (int i = 0; i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static answer => answer.NeedsFailover); i++)
+        for (int i = 0;
+            i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static answer => answer.NeedsFailover);
+            i++)
         {
             List<Batch<RequestTarget>> next = await _failover.PlanRetriesAsync(call, cancellationToken);
             if (next.Count == 0) break;

@@ -11,7 +11,8 @@ internal static class ResultTags
     public static Func<CacheEntry?, string> ForEntry { get; } =
         static entry => SnakeCase<PeerStatus>.Of(entry is null ? PeerStatus.NotFound : PeerStatus.Found);
 
-    public static Func<PeerResult, string> ForSingle { get; } = static result => SnakeCase<PeerStatus>.Of(result.Status);
+    public static Func<PeerResult, string> ForSingle { get; } =
+        static result => SnakeCase<PeerStatus>.Of(result.Status);
 
     /// <summary>Maps the outcomes of a batch to a result tag: the first failure, or "done" if no item failed.</summary>
     public static Func<ItemOutcome[], string> ForBatch { get; } = static answers =>

@@ -123,7 +123,8 @@ internal sealed record RoutedRequest(
     /// <returns>
     /// The indexes of the items to resend, because they did not fit in the reply or are writes that may be retried.
     /// </returns>
-    public IReadOnlyList<int> RecordReply(IReadOnlyList<int> indexes, PeerReply reply, RequestTarget target, bool mayRetry)
+    public IReadOnlyList<int> RecordReply(
+        IReadOnlyList<int> indexes, PeerReply reply, RequestTarget target, bool mayRetry)
     {
         List<int>? pending = null;
         for (int i = 0; i < indexes.Count; i++)
@@ -132,7 +133,9 @@ internal sealed record RoutedRequest(
             PeerStatus status = outcome.Result.Status;
             Outcomes[indexes[i]] = outcome with { Rank = target.OutcomeRank };
             bool didNotFit = status is PeerStatus.NotSent && i > 0;
-            bool isRetriableWrite = status is PeerStatus.DeadlineExceeded && mayRetry && Deadline.Remaining > TimeSpan.Zero;
+            bool isRetriableWrite = status is PeerStatus.DeadlineExceeded
+                && mayRetry
+                && Deadline.Remaining > TimeSpan.Zero;
             if (didNotFit || isRetriableWrite)
             {
                 (pending ??= []).Add(indexes[i]);
@@ -169,7 +172,9 @@ internal sealed record RoutedRequest(
     public List<Batch<RequestTarget>> CreateRedirectBatches(ClusterView currentView)
     {
         bool isRead = Operation.IsRead() || Operation.IsLoadLeaseOperation();
-        if (!Array.Exists(Outcomes, outcome => outcome.Result.Status is PeerStatus.Moved || outcome.IsRedirectTargetUnreachable(isRead)))
+        if (!Array.Exists(
+            Outcomes,
+            outcome => outcome.Result.Status is PeerStatus.Moved || outcome.IsRedirectTargetUnreachable(isRead)))
         {
             return [];
         }
@@ -207,7 +212,11 @@ internal sealed record RoutedRequest(
     private RequestTarget? GetTarget(Member owner, bool hasReachedUnknownMember)
     {
         if (owner.Name == View.Self.Name) return new RequestTarget(null, IsFinal: true);
-        if ((View.FindLink(owner) ?? _initialView.FindLink(owner)) is { } link) return new RequestTarget(link, IsFinal: true);
+        if ((View.FindLink(owner) ?? _initialView.FindLink(owner)) is { } link)
+        {
+            return new RequestTarget(link, IsFinal: true);
+        }
+
         _unknownMembers ??= [];
         if (!_unknownMembers.Contains(owner))
         {

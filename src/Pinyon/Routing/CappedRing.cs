@@ -68,7 +68,11 @@ internal sealed class CappedRing
 
         var firstChoiceTurns = new List<ushort>[_members.Length];
         for (int member = 0; member < firstChoiceTurns.Length; member++) firstChoiceTurns[member] = [];
-        for (int turn = 0; turn < KeySlot.Count; turn++) firstChoiceTurns[_firstChoices[SlotAt(turn)]].Add((ushort)turn);
+        for (int turn = 0; turn < KeySlot.Count; turn++)
+        {
+            firstChoiceTurns[_firstChoices[SlotAt(turn)]].Add((ushort)turn);
+        }
+
         _firstChoiceTurns = [.. firstChoiceTurns.Select(static turns => turns.ToArray())];
     }
 

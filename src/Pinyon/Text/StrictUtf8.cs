@@ -26,7 +26,9 @@ internal static class StrictUtf8
         ArgumentNullException.ThrowIfNull(text, name);
         byte[] bytes = new byte[Encoding.UTF8.GetByteCount(text)];
         OperationStatus status = Utf8.FromUtf16(text, bytes, out _, out _, replaceInvalidSequences: false);
-        return status is OperationStatus.Done ? bytes : throw new ArgumentException($"The text {GetValidationError(text)}.", name);
+        return status is OperationStatus.Done
+            ? bytes
+            : throw new ArgumentException($"The text {GetValidationError(text)}.", name);
     }
 
     /// <summary>

@@ -64,7 +64,8 @@ internal sealed class HybridClock
     /// </summary>
     public ulong Now => Math.Max(Volatile.Read(ref _last), Physical);
 
-    private ulong Physical => ((ElapsedTicks + Volatile.Read(ref _offsetTicks)) / TimeSpan.TicksPerMillisecond) << CounterBits;
+    private ulong Physical =>
+        ((ElapsedTicks + Volatile.Read(ref _offsetTicks)) / TimeSpan.TicksPerMillisecond) << CounterBits;
 
     private ulong ElapsedTicks => (ulong)_time.GetElapsedTime(_start).Ticks;
 
@@ -119,7 +120,8 @@ internal sealed class HybridClock
     /// Returns whether another member's clock reading or version is plausible: not ahead of this clock, or at most one
     /// day and one minute ahead of the local wall clock. The extra minute allows for clock skew.
     /// </summary>
-    public bool IsPlausible(ulong remote) => remote <= Now || remote >> CounterBits <= WallMilliseconds + MaxAcceptedLeadMilliseconds;
+    public bool IsPlausible(ulong remote) =>
+        remote <= Now || remote >> CounterBits <= WallMilliseconds + MaxAcceptedLeadMilliseconds;
 
     /// <summary>Advances this clock to a reading received from another member, if that reading is ahead.</summary>
     /// <remarks>

@@ -42,7 +42,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _callFactory = new HybridCallFactory(options, _events);
         _clock = new CoarseClock(l2.Node.Time, l2.Node.TimeProvider);
 
-        var serializer = new PayloadSerializer(services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
+        var serializer = new PayloadSerializer(
+            services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
         var components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
         _reader = new HybridCacheReader(components);
@@ -99,7 +100,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default)
         where T : default =>
         TryGetFromL1(_l1.Find(key), options, tags: null, out T value, cancellationToken) ? new((true, value))
-        : TryCreateCall(key, options, null, cancellationToken) is { } call ? _reader.TryGetAsync<T>(call, cancellationToken)
+        : TryCreateCall(key, options, null, cancellationToken) is { } call
+            ? _reader.TryGetAsync<T>(call, cancellationToken)
         : default;
 
     public override ValueTask SetAsync<T>(
@@ -113,7 +115,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             : default;
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
-        TryCreateCall(key, null, null, cancellationToken) is { } call ? _writer.RemoveAsync(call, cancellationToken) : default;
+        TryCreateCall(key, null, null, cancellationToken) is { } call
+            ? _writer.RemoveAsync(call, cancellationToken)
+            : default;
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         RemoveEachAsync(keys, key => RemoveAsync(key, cancellationToken));
@@ -129,7 +133,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         RemoveEachAsync(tags, tag => RemoveByTagAsync(tag, cancellationToken));
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
-        TryCreateCall(key, null, null, cancellationToken) is { } call ? _writer.ExpireAsync(call, cancellationToken) : default;
+        TryCreateCall(key, null, null, cancellationToken) is { } call
+            ? _writer.ExpireAsync(call, cancellationToken)
+            : default;
 
     public override ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default)
     {

@@ -39,5 +39,6 @@ internal sealed class CoarseClock(MonotonicTime preciseClock, TimeProvider timeP
 
     // Read the tick count before the precise clock. A pause between the two reads then only increases the offset, so
     // the result remains an upper bound.
-    private static long ComputeOffset(MonotonicTime preciseClock) => -Environment.TickCount64 + preciseClock.Now + MarginMilliseconds;
+    private static long ComputeOffset(MonotonicTime preciseClock) =>
+        -Environment.TickCount64 + preciseClock.Now + MarginMilliseconds;
 }

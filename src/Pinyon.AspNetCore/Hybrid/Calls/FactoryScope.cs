@@ -47,5 +47,6 @@ internal sealed class FactoryScope(object cache, string key) : IDisposable
         _parent = null;
     }
 
-    private bool IsActiveFor(object otherCache, string otherKey) => !_isDisposed && cache == otherCache && key == otherKey;
+    private bool IsActiveFor(object otherCache, string otherKey) =>
+        !_isDisposed && cache == otherCache && key == otherKey;
 }

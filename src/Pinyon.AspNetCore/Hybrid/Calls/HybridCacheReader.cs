@@ -18,7 +18,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     {
         TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
         Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
-        bool canReturnValue = lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
+        bool canReturnValue =
+            lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
         return (canReturnValue, canReturnValue ? lookup.Value : default);
     }
 
@@ -108,7 +109,9 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     }
 
     private void StartEagerRefresh<T>(
-        HybridCall call, Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory, in TieredLookupResult<T> lookup)
+        HybridCall call,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        in TieredLookupResult<T> lookup)
     {
         _flights.Leave(JoinOrStartFlight(call, factory, lookup, out bool isNew), continueInBackground: true);
         if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
@@ -117,14 +120,17 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     // Returns how much longer the caller may wait for a load, given its soft and hard timeouts. The total is capped at
     // twice the maximum factory time, because a caller waits for at most two loads unless writes keep invalidating
     // them.
-    private TimeSpan GetRemainingTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup, LocalFlight flight, long startTime)
+    private TimeSpan GetRemainingTimeout<T>(
+        HybridCall call, in TieredLookupResult<T> lookup, LocalFlight flight, long startTime)
     {
         long maxWait = 2 * EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
         long hardTimeout = Math.Min(maxWait, EntryLifetime.ToMilliseconds(call.Options.FactoryHardTimeout, maxWait));
         long deadline = startTime + hardTimeout;
         if (HasFailSafeValue(call, lookup) && call.Options.FactorySoftTimeout is { } softTimeout)
         {
-            deadline = Math.Min(deadline, Math.Min(startTime, flight.StartTime) + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
+            deadline = Math.Min(
+                deadline,
+                Math.Min(startTime, flight.StartTime) + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
         }
 
         return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _tiers.Now));
@@ -147,5 +153,6 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         return lookup.Value;
     }
 
-    private void Report(HybridCacheEventKind kind, HybridCall call) => components.Events.Report(kind, call.KeyText, call.Tags);
+    private void Report(HybridCacheEventKind kind, HybridCall call) =>
+        components.Events.Report(kind, call.KeyText, call.Tags);
 }

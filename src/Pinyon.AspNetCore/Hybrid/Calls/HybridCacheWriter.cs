@@ -31,7 +31,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         (TypedL1Entry<T>? entry, PeerItem? item) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         if (item is not null && !call.WritesCluster)
         {
-            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, components.NextVersion()));
+            components.Flights.DetachAndWrite(
+                call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, components.NextVersion()));
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {
@@ -67,7 +68,11 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     /// </summary>
     public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
     {
-        if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken)) await RemoveFromClusterAsync(call, cancellationToken);
+        if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken))
+        {
+            await RemoveFromClusterAsync(call, cancellationToken);
+        }
+
         components.Flights.DetachAndWrite(call.KeyText, () =>
         {
             if (_tiers.L1.Find(call.KeyText) is { LocalOnly: not null } entry) entry.ExpiresAt = 0;
@@ -110,7 +115,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             PeerResult found = await _l2.ExecuteAsync(PeerOperation.Get, new PeerItem(call.Key), cancellationToken);
             if (!PayloadHeader.TryRead(found.Value, out PayloadHeader header, out _)) return false;
             long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, found.TimeToLive);
-            var item = new PeerItem(call.Key, TimeToLive: remaining, When: Condition.IfVersion, ExpectedVersion: found.Version)
+            var item = new PeerItem(
+                call.Key, TimeToLive: remaining, When: Condition.IfVersion, ExpectedVersion: found.Version)
             {
                 Update = new PeerUpdate(PeerUpdateKind.Expire),
             };

@@ -26,7 +26,8 @@ internal sealed class HybridCallFactory
         _prefixes = [.. options.EntryOptionsByPrefix
             .OrderByDescending(static pair => pair.Key.Length)
             .Select(pair => (pair.Key, pair.Value.WithDefaults(_defaults)))];
-        _anyDefaultDisablesL1Read = _defaults.HasFlag(DisableL1Read) || Array.Exists(_prefixes, each => each.Options.HasFlag(DisableL1Read));
+        _anyDefaultDisablesL1Read = _defaults.HasFlag(DisableL1Read)
+            || Array.Exists(_prefixes, each => each.Options.HasFlag(DisableL1Read));
     }
 
     /// <summary>

@@ -67,7 +67,8 @@ internal sealed class HybridLoadOperation<T>(
 
     private async Task RunAsync()
     {
-        using ITimer timeoutTimer = components.Time.CreateTimer(OnTimeout, null, components.MaxFactoryTime, Timeout.InfiniteTimeSpan);
+        using ITimer timeoutTimer =
+            components.Time.CreateTimer(OnTimeout, null, components.MaxFactoryTime, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration disposal = components.Disposed.Register(flight.Cancel);
         LocalFlightResult<T> outcome;
         try
@@ -129,14 +130,18 @@ internal sealed class HybridLoadOperation<T>(
         // Single flight requires a second lookup before loading. The owner normally performs it, but for a call that
         // bypasses the cluster it has to happen here.
         bool bypassesCluster = !_call.WritesCluster || !_call.ReadsCluster;
-        if (bypassesCluster && _tiers.L1.Find(_call.KeyText) != _lastLookup.Entry && await LookupAgainAsync()) return true;
+        if (bypassesCluster && _tiers.L1.Find(_call.KeyText) != _lastLookup.Entry && await LookupAgainAsync())
+        {
+            return true;
+        }
 
         while (_call.WritesCluster && _lastLookup.Kind is not HybridCacheEventKind.ClusterFailed)
         {
             _cancellation.ThrowIfCancellationRequested();
             flight.ValidThroughSequence = components.Flights.LastSequence;
             ulong knownVersion = _call.ReadsCluster ? _lastLookup.Version : LoadLeaseTable.AnyVersion;
-            switch (await SendToOwnerAsync(PeerOperation.AcquireLoadLease, new PeerItem(_call.Key, ExpectedVersion: knownVersion)))
+            switch (await SendToOwnerAsync(
+                PeerOperation.AcquireLoadLease, new PeerItem(_call.Key, ExpectedVersion: knownVersion)))
             {
                 case null:
                     return false;
@@ -163,15 +168,16 @@ internal sealed class HybridLoadOperation<T>(
         return _lastLookup.IsHit;
     }
 
-    private PinyonEntryContext CreateContext() => _lastLookup.Entry is { ReloadInfo: { } last } entry && entry.TryRead(out T value)
-        ? new(_call.Options)
-        {
-            HasStaleValue = true,
-            StaleValue = value,
-            ETag = last.ETag,
-            LastModified = last.LastModified,
-        }
-        : new(_call.Options);
+    private PinyonEntryContext CreateContext() =>
+        _lastLookup.Entry is { ReloadInfo: { } last } entry && entry.TryRead(out T value)
+            ? new(_call.Options)
+            {
+                HasStaleValue = true,
+                StaleValue = value,
+                ETag = last.ETag,
+                LastModified = last.LastModified,
+            }
+            : new(_call.Options);
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
@@ -198,9 +204,14 @@ internal sealed class HybridLoadOperation<T>(
             // The owner enforces the load timeout only until a write revokes the lease. After that, track the timeout
             // here.
             bool hasLostLease = !hasLease && _leaseToken != 0;
-            if (hasLostLease && _tiers.Now - startTime >= _tiers.L2.LoadTimeoutMilliseconds) flight.CompletedOrOverdue.TrySetResult();
+            if (hasLostLease && _tiers.Now - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
+            {
+                flight.CompletedOrOverdue.TrySetResult();
+            }
+
             if (!hasLease) continue;
-            PeerResult? reply = await SendToOwnerAsync(PeerOperation.RenewLoadLease, new PeerItem(_call.Key, ExpectedVersion: _leaseToken));
+            PeerResult? reply = await SendToOwnerAsync(
+                PeerOperation.RenewLoadLease, new PeerItem(_call.Key, ExpectedVersion: _leaseToken));
             hasLease = reply is not { Status: PeerStatus.NotFound };
             if (reply is { Status: not PeerStatus.LoadLeaseGranted }) components.Flights.Detach(flight);
             if (reply is { Status: PeerStatus.Found }) flight.CompletedOrOverdue.TrySetResult();
@@ -227,7 +238,8 @@ internal sealed class HybridLoadOperation<T>(
             LoadLeaseFlags flags = item is null ? LoadLeaseFlags.ReleaseAllWaiters : LoadLeaseFlags.None;
             PeerResult? reply = item is { } payload && call.WritesCluster
                 ? await SendToOwnerAsync(PeerOperation.SetWithLoadLease, payload with { ExpectedVersion = _leaseToken })
-                : await SendToOwnerAsync(PeerOperation.ReleaseLoadLease, CreateReleaseItem(flags) with { Tags = lifetime.Tags });
+                : await SendToOwnerAsync(
+                    PeerOperation.ReleaseLoadLease, CreateReleaseItem(flags) with { Tags = lifetime.Tags });
             isCurrent = reply is { Status: not PeerStatus.NotFound };
             bool isStored = reply is { Status: PeerStatus.Stored };
             if (isStored) components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version));
@@ -236,7 +248,8 @@ internal sealed class HybridLoadOperation<T>(
         bool writesL1Only = !call.WritesCluster && call.WritesL1;
         if (isCurrent && item is not null && writesL1Only)
         {
-            isCurrent = components.Flights.TryStore(flight, () => _tiers.StoreLocalOnly(call, entry!, lifetime, version));
+            isCurrent =
+                components.Flights.TryStore(flight, () => _tiers.StoreLocalOnly(call, entry!, lifetime, version));
         }
 
         _tiers.L1.ReportEvictions();
@@ -244,7 +257,8 @@ internal sealed class HybridLoadOperation<T>(
         return new LocalFlightResult<T>(value, entry);
     }
 
-    private PeerItem CreateReleaseItem(LoadLeaseFlags flags) => new(_call.Key, Flags: (uint)flags, ExpectedVersion: _leaseToken);
+    private PeerItem CreateReleaseItem(LoadLeaseFlags flags) =>
+        new(_call.Key, Flags: (uint)flags, ExpectedVersion: _leaseToken);
 
     // Sends a load lease request to the key's owner, and returns null if the request fails. Only disposing the cache
     // cancels the request: if a departing caller cancelled it, a lease could be granted and never used, and other
@@ -259,7 +273,11 @@ internal sealed class HybridLoadOperation<T>(
         {
             bool isTooLarge = exception is CacheException { Failure: CacheFailure.TooLarge };
             HybridCacheEventKind kind = isTooLarge ? HybridCacheEventKind.TooLarge : HybridCacheEventKind.ClusterFailed;
-            if (!components.Disposed.IsCancellationRequested) components.Events.Report(kind, _call.KeyText, _call.Tags, exception);
+            if (!components.Disposed.IsCancellationRequested)
+            {
+                components.Events.Report(kind, _call.KeyText, _call.Tags, exception);
+            }
+
             return null;
         }
     }

@@ -36,10 +36,19 @@ internal sealed class LocalFlightTable
     {
         lock (_lock)
         {
-            if (!_flights.TryGetValue(call.KeyText, out List<LocalFlight>? keyFlights)) _flights[call.KeyText] = keyFlights = [];
+            if (!_flights.TryGetValue(call.KeyText, out List<LocalFlight>? keyFlights))
+            {
+                _flights[call.KeyText] = keyFlights = [];
+            }
+
             LocalFlight? flight = keyFlights.Find(each => each.IsCompatibleWith(call, type));
             isNew = flight is null;
-            if (flight is null) keyFlights.Add(flight = new LocalFlight(call, type) { ValidThroughSequence = LastSequence, StartTime = now });
+            if (flight is null)
+            {
+                keyFlights.Add(
+                    flight = new LocalFlight(call, type) { ValidThroughSequence = LastSequence, StartTime = now });
+            }
+
             flight.WaiterCount++;
             return flight;
         }

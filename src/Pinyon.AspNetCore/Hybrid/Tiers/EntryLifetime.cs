@@ -16,7 +16,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// </param>
 /// <param name="Tags">The UTF-8 encoded tags by which the entry can be invalidated.</param>
 /// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
-internal readonly record struct EntryLifetime(long TimeToLive, ImmutableArray<ReadOnlyMemory<byte>> Tags, EntryReloadInfo? ReloadInfo)
+internal readonly record struct EntryLifetime(
+    long TimeToLive, ImmutableArray<ReadOnlyMemory<byte>> Tags, EntryReloadInfo? ReloadInfo)
 {
     // The timeline of an entry:
     //
@@ -33,11 +34,13 @@ internal readonly record struct EntryLifetime(long TimeToLive, ImmutableArray<Re
     private const long DefaultExpiration = 5 * TimeSpan.MillisecondsPerMinute;
     private const long DefaultFailSafeThrottle = 30 * TimeSpan.MillisecondsPerSecond;
 
-    public static EntryLifetime Create(PinyonEntryOptions options, IEnumerable<string>? tags, PinyonEntryContext? context)
+    public static EntryLifetime Create(
+        PinyonEntryOptions options, IEnumerable<string>? tags, PinyonEntryContext? context)
     {
         ImmutableArray<ReadOnlyMemory<byte>> encodedTags = tags is null
             ? []
-            : [.. KeyNormalizer.ToTags(tags.Where(static tag => !string.IsNullOrEmpty(tag))).Select(Encoding.UTF8.GetBytes)];
+            : [.. KeyNormalizer.ToTags(tags.Where(static tag => !string.IsNullOrEmpty(tag)))
+                .Select(Encoding.UTF8.GetBytes)];
         long defaultValue = Math.Max(DefaultExpiration, ToMilliseconds(options.LocalCacheExpiration, 0));
         long freshPeriod = ToMilliseconds(options.Expiration, defaultValue);
         if (freshPeriod == 0) return new EntryLifetime(0, encodedTags, null);
@@ -47,11 +50,16 @@ internal readonly record struct EntryLifetime(long TimeToLive, ImmutableArray<Re
         long maxAge = ToMilliseconds(options.FailSafeMaxDuration, TimeSpan.MillisecondsPerDay);
         long failSafePeriod = options.IsFailSafeEnabled is true ? Math.Max(0, maxAge - freshPeriod) : 0;
         var refreshPeriod = (long)(freshPeriod * (1 - (options.EagerRefreshThreshold ?? 1)));
-        return new EntryLifetime(freshPeriod + failSafePeriod, encodedTags, failSafePeriod + refreshPeriod == 0 ? null : new EntryReloadInfo(failSafePeriod, refreshPeriod, encodedTags)
-        {
-            ETag = context?.ETag,
-            LastModified = context?.LastModified,
-        });
+        return new EntryLifetime(
+            freshPeriod + failSafePeriod,
+            encodedTags,
+            failSafePeriod + refreshPeriod == 0
+                ? null
+                : new EntryReloadInfo(failSafePeriod, refreshPeriod, encodedTags)
+                {
+                    ETag = context?.ETag,
+                    LastModified = context?.LastModified,
+                });
     }
 
     /// <summary>
@@ -61,7 +69,10 @@ internal readonly record struct EntryLifetime(long TimeToLive, ImmutableArray<Re
     public static EntryLifetime ForFailSafe(EntryReloadInfo reloadInfo, long remaining, PinyonEntryOptions options)
     {
         long throttle = ToMilliseconds(options.FailSafeThrottleDuration, DefaultFailSafeThrottle);
-        return new EntryLifetime(remaining, reloadInfo.Tags, reloadInfo with { FailSafePeriod = Math.Max(0, remaining - throttle), RefreshPeriod = 0 });
+        return new EntryLifetime(
+            remaining,
+            reloadInfo.Tags,
+            reloadInfo with { FailSafePeriod = Math.Max(0, remaining - throttle), RefreshPeriod = 0 });
     }
 
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>

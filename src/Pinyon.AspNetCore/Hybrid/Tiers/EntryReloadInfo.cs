@@ -12,7 +12,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// reloads the value in the background.
 /// </param>
 /// <param name="Tags">The entry's tags, which are attached again when fail-safe stores the entry again.</param>
-internal sealed record EntryReloadInfo(long FailSafePeriod, long RefreshPeriod, ImmutableArray<ReadOnlyMemory<byte>> Tags)
+internal sealed record EntryReloadInfo(
+    long FailSafePeriod, long RefreshPeriod, ImmutableArray<ReadOnlyMemory<byte>> Tags)
 {
     /// <inheritdoc cref="PinyonEntryContext.ETag"/>
     public string? ETag { get; init; }

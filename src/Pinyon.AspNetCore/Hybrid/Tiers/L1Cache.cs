@@ -69,7 +69,11 @@ internal sealed class L1Cache
             }
 
             UnlinkLocked(old);
-            while (_evictionOrder.Count >= _maxEntries || _bytes + entry.Size > _maxBytes) _evictedKeys.Enqueue(EvictLocked());
+            while (_evictionOrder.Count >= _maxEntries || _bytes + entry.Size > _maxBytes)
+            {
+                _evictedKeys.Enqueue(EvictLocked());
+            }
+
             entry.IsVisited = old is { IsVisited: true };
             entry.EvictionNode = _evictionOrder.AddLast(entry);
             _bytes += entry.Size;

@@ -39,9 +39,12 @@ internal abstract class L1Entry
         Key = call.KeyText;
         ReloadInfo = reloadInfo;
         Size = OverheadBytes + (sizeof(char) * Key.Length) + (call.Options.LocalSize ?? payloadSize);
-        FailSafeEndsAt = now + (timeToLive == 0 ? EntryLifetime.MaxMilliseconds : Math.Min(timeToLive, EntryLifetime.MaxMilliseconds));
+        FailSafeEndsAt = now
+            + (timeToLive == 0 ? EntryLifetime.MaxMilliseconds : Math.Min(timeToLive, EntryLifetime.MaxMilliseconds));
         ExpiresAt = FailSafeEndsAt - (reloadInfo?.FailSafePeriod ?? 0);
-        RetainedUntil = Math.Min(FailSafeEndsAt, now + EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, defaultValue: FailSafeEndsAt));
+        RetainedUntil = Math.Min(
+            FailSafeEndsAt,
+            now + EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, defaultValue: FailSafeEndsAt));
         _refreshAt = ExpiresAt - (reloadInfo?.RefreshPeriod ?? 0);
     }
 

@@ -25,8 +25,17 @@ internal sealed class LocalOnlyEntryValidator(byte[] tags, InvalidationWatermark
     {
         long watermarkChanges = watermarks.RaiseCount;
         long sinceLastCheck = now - Volatile.Read(ref _checkedAt);
-        if (watermarkChanges == Volatile.Read(ref _lastWatermarkChanges) && sinceLastCheck < ExpirationPolicy.MaxNearCacheLifetime) return true;
-        if (sinceLastCheck >= ExpirationPolicy.TombstoneLifetime || watermarks.IsCleared(entry.Version, tags)) return false;
+        if (watermarkChanges == Volatile.Read(ref _lastWatermarkChanges)
+            && sinceLastCheck < ExpirationPolicy.MaxNearCacheLifetime)
+        {
+            return true;
+        }
+
+        if (sinceLastCheck >= ExpirationPolicy.TombstoneLifetime || watermarks.IsCleared(entry.Version, tags))
+        {
+            return false;
+        }
+
         if (entry.Version <= watermarks.Expired) entry.ExpiresAt = 0;
         Volatile.Write(ref _lastWatermarkChanges, watermarkChanges);
         Volatile.Write(ref _checkedAt, now);

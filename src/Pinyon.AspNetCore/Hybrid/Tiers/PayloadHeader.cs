@@ -10,7 +10,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="SchemaVersion">The schema version that the application assigned to the value's type.</param>
 /// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
 /// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
-internal readonly record struct PayloadHeader(uint FormatId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
+internal readonly record struct PayloadHeader(
+    uint FormatId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
 {
     // The binary layout of a payload:
     //

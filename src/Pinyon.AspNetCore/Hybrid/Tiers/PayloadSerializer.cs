@@ -54,16 +54,19 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     /// The L1 entry, which is null if serialization failed, and the item to store in the cluster, which is null if the
     /// value must not be cached.
     /// </returns>
-    public (TypedL1Entry<T>? Entry, PeerItem? Item) Serialize<T>(HybridCall call, T value, in EntryLifetime lifetime, long now)
+    public (TypedL1Entry<T>? Entry, PeerItem? Item) Serialize<T>(
+        HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
         try
         {
             // Serialization is skipped for an immutable object that is stored only in L1 and has an explicit size.
             ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isShared = value is null || codec.CloneStrategy is CloneStrategy.SameInstance;
-            bool needsSerialization = value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
+            bool needsSerialization =
+                value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
             var buffer = new ArrayBufferWriter<byte>();
-            new PayloadHeader(codec.FormatId, call.Options.SchemaVersion ?? 0, value is null, lifetime.ReloadInfo).Write(buffer);
+            new PayloadHeader(codec.FormatId, call.Options.SchemaVersion ?? 0, value is null, lifetime.ReloadInfo)
+                .Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
 

@@ -11,7 +11,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="Kind">
 /// Whether the lookup was an L1 hit, a hit in the cluster, a miss, or a failed request to the cluster.
 /// </param>
-internal readonly record struct TieredLookupResult<T>(TypedL1Entry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
+internal readonly record struct TieredLookupResult<T>(
+    TypedL1Entry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
 {
     public bool IsHit => Kind is HybridCacheEventKind.LocalHit or HybridCacheEventKind.Hit;
 

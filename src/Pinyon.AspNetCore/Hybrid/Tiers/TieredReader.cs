@@ -36,7 +36,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         // 1. Use the L1 entry if it is known to be up to date.
         long now = Now;
         TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
-        if (l1Entry?.IsCurrent(now) == true && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
+        if (l1Entry?.IsCurrent(now) == true
+            && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
             && (l1Result.IsHit || l1Entry.LocalOnly is null || !call.ReadsCluster))
         {
             return l1Result;
@@ -46,7 +47,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         //    existing L1 entry is still up to date.
         TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
-        var item = new PeerItem(call.Key, Flags: clusterEntry?.Checksum ?? 0, ExpectedVersion: clusterEntry?.Version ?? 0)
+        var item = new PeerItem(
+            call.Key, Flags: clusterEntry?.Checksum ?? 0, ExpectedVersion: clusterEntry?.Version ?? 0)
         {
             IsHot = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0),
         };
@@ -88,13 +90,15 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public bool IsInvalidated(in EntryLifetime lifetime, ulong version) =>
         version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, TagList.Encode(lifetime.Tags));
 
-    private static TieredLookupResult<T> Miss<T>(ulong version) => new(null, default!, version, HybridCacheEventKind.Miss);
+    private static TieredLookupResult<T> Miss<T>(ulong version) =>
+        new(null, default!, version, HybridCacheEventKind.Miss);
 
     private TypedL1Entry<T>? FindInL1<T>(HybridCall call, long now) =>
         call.ReadsL1 && l1.Find(call.KeyText) is TypedL1Entry<T> entry && now < entry.RetainedUntil ? entry : null;
 
     /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
-    private TieredLookupResult<T> ApplyReply<T>(HybridCall call, TypedL1Entry<T>? l1Entry, in PeerResult result, EntryChangeToken? changeToken, long now)
+    private TieredLookupResult<T> ApplyReply<T>(
+        HybridCall call, TypedL1Entry<T>? l1Entry, in PeerResult result, EntryChangeToken? changeToken, long now)
     {
         // Check L1 again: a concurrent caller may already have stored this version, in which case it need not be
         // deserialized again.
@@ -111,7 +115,9 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(now);
         bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
         bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
-        if (hasClusterValue && !prefersLocalValue && serializer.Deserialize(call, result, now, out T value) is { } entry)
+        if (hasClusterValue
+            && !prefersLocalValue
+            && serializer.Deserialize(call, result, now, out T value) is { } entry)
         {
             entry.Confirm(changeToken, result.IsExpired);
             if (call.WritesL1) l1.Put(entry);
@@ -119,7 +125,11 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return ToResult(entry, value, HybridCacheEventKind.Hit, now);
         }
 
-        if (hasLocalOnlyEntry) return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = result.Version };
+        if (hasLocalOnlyEntry)
+        {
+            return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = result.Version };
+        }
+
         l1.Remove(l1Entry);
         return Miss<T>(result.Version);
     }
@@ -131,6 +141,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         return Miss<T>(version: 0);
     }
 
-    private static TieredLookupResult<T> ToResult<T>(TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
+    private static TieredLookupResult<T> ToResult<T>(
+        TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
         new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss);
 }

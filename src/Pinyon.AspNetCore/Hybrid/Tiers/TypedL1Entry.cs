@@ -7,7 +7,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// An in-process (L1) cache entry with a typed value. The value is held as an object if it can be shared or
 /// shallow-copied, and otherwise as bytes that are deserialized for each caller.
 /// </summary>
-internal sealed class TypedL1Entry<T>(HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
+internal sealed class TypedL1Entry<T>(
+    HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
     : L1Entry(call, reloadInfo, payloadSize, now, timeToLive)
 {
     private ValueCodec<T>? _codec;

@@ -55,7 +55,11 @@ internal sealed class DeferredReplyStore(TimeProvider time) : IDisposable
             if (!_isDisposed && (_replies.Count < MaxCount || TryEvictLocked(connectionKey)))
             {
                 _lastId += _lastId == ulong.MaxValue ? 2UL : 1UL;
-                if (!_idsByConnection.TryGetValue(connectionKey, out LinkedList<ulong>? own)) _idsByConnection[connectionKey] = own = [];
+                if (!_idsByConnection.TryGetValue(connectionKey, out LinkedList<ulong>? own))
+                {
+                    _idsByConnection[connectionKey] = own = [];
+                }
+
                 _replies.Add(_lastId, new StoredReply(reply, connectionKey, own.AddLast(_lastId)));
                 _expiryQueue.Enqueue((_lastId, time.GetTimestamp()));
                 if (_expiryQueue.Count == 1) ScheduleSweepLocked(FetchTimeout);

@@ -11,7 +11,8 @@ namespace Pinyon.Peering.Connections.Serving;
 /// </param>
 /// <param name="Logger">Receives log messages about closed connections and failed requests.</param>
 /// <param name="Time">The clock for all timeouts.</param>
-internal sealed record PeerPortContext(IPeerHandler Handler, DeferredReplyStore DeferredReplies, ILogger Logger, TimeProvider Time)
+internal sealed record PeerPortContext(
+    IPeerHandler Handler, DeferredReplyStore DeferredReplies, ILogger Logger, TimeProvider Time)
 {
     /// <summary>
     /// Handles incoming gossip messages, or null if the node does not use gossip. The message's memory is valid only

@@ -37,7 +37,8 @@ internal sealed class PeerRequestLimiter
     /// <summary>
     /// Returns whether more than one request in the category of <paramref name="operation"/> is in progress.
     /// </summary>
-    public bool HasMultipleInProgress(PeerOperation operation) => Volatile.Read(ref _inProgress[CategoryOf(operation)]) > 1;
+    public bool HasMultipleInProgress(PeerOperation operation) =>
+        Volatile.Read(ref _inProgress[CategoryOf(operation)]) > 1;
 
     public void Acquire(PeerOperation operation) => Interlocked.Increment(ref _inProgress[CategoryOf(operation)]);
 

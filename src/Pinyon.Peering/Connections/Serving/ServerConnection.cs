@@ -64,7 +64,8 @@ internal sealed class ServerConnection : IDisposable
         _writer = new FrameWriter(OnWriteFailed, context.Time);
         _handshakeTimer = context.Time.CreateTimer(
             static connection =>
-                ((ServerConnection)connection!).Reject($"The client's hello took more than {HandshakeTimeout.TotalSeconds} s."),
+                ((ServerConnection)connection!)
+                    .Reject($"The client's hello took more than {HandshakeTimeout.TotalSeconds} s."),
             this,
             HandshakeTimeout,
             Timeout.InfiniteTimeSpan);
@@ -169,7 +170,8 @@ internal sealed class ServerConnection : IDisposable
             case FrameType.Cancel:
                 _ = CancelAsync(frame.RequestId);
                 break;
-            case FrameType.Watermarks when WatermarksCodec.Read(message, out GroupWatermarks? watermarks) is ProtocolError.None:
+            case FrameType.Watermarks
+                when WatermarksCodec.Read(message, out GroupWatermarks? watermarks) is ProtocolError.None:
                 _context.Handler.OnWatermarksReceived(watermarks!);
                 break;
             case FrameType.Gossip:
@@ -206,7 +208,9 @@ internal sealed class ServerConnection : IDisposable
 
         // 3. Run the handler. Most requests complete synchronously and are answered here.
         long wait = request.Header.WaitMilliseconds;
-        request.BudgetTimeout = wait > 0 ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)) : DefaultBudgetTimeout;
+        request.BudgetTimeout = wait > 0
+            ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue))
+            : DefaultBudgetTimeout;
         CancellationTokenSource? loadCancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
         ValueTask<PeerReply> replyTask = InvokeHandler(request, loadCancellation?.Token ?? _closing.Token);
         if (replyTask.IsCompletedSuccessfully)
@@ -218,7 +222,11 @@ internal sealed class ServerConnection : IDisposable
 
         // 4. Otherwise acquire a permit and reply asynchronously, so that this thread can continue reading.
         _requestLimiter.Acquire(operation);
-        if (loadCancellation is not null && !_pendingLoads.TryAdd(requestId, loadCancellation)) Close("The peer sent a duplicate request ID.");
+        if (loadCancellation is not null && !_pendingLoads.TryAdd(requestId, loadCancellation))
+        {
+            Close("The peer sent a duplicate request ID.");
+        }
+
         _ = ReplyWhenCompletedAsync(requestId, operation, replyTask, loadCancellation);
     }
 
@@ -243,17 +251,26 @@ internal sealed class ServerConnection : IDisposable
     /// not cancelled, if there is one.
     /// </summary>
     private CancellationTokenSource RentCancellationSource() =>
-        Interlocked.Exchange(ref _spareCancellation, null) ?? CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+        Interlocked.Exchange(ref _spareCancellation, null)
+        ?? CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
 
-    private void ReturnCancellationSource(CancellationTokenSource loadCancellation) => Interlocked.Exchange(ref _spareCancellation, loadCancellation)?.Dispose();
+    private void ReturnCancellationSource(CancellationTokenSource loadCancellation) =>
+        Interlocked.Exchange(ref _spareCancellation, loadCancellation)?.Dispose();
 
     private async Task ReplyWhenCompletedAsync(
-        uint requestId, PeerOperation operation, ValueTask<PeerReply> replyTask, CancellationTokenSource? loadCancellation)
+        uint requestId,
+        PeerOperation operation,
+        ValueTask<PeerReply> replyTask,
+        CancellationTokenSource? loadCancellation)
     {
         try
         {
             PeerReply reply = await replyTask;
-            if (reply.LoadScheduler is { } scheduler && _requestLimiter.HasMultipleInProgress(operation)) _writer.CoalesceUntilNextTask(scheduler);
+            if (reply.LoadScheduler is { } scheduler && _requestLimiter.HasMultipleInProgress(operation))
+            {
+                _writer.CoalesceUntilNextTask(scheduler);
+            }
+
             SendReply(requestId, reply);
         }
         catch (Exception error)
@@ -267,7 +284,10 @@ internal sealed class ServerConnection : IDisposable
         finally
         {
             _requestLimiter.Release(operation);
-            if (loadCancellation is not null && _pendingLoads.TryRemove(new(requestId, loadCancellation))) ReturnCancellationSource(loadCancellation);
+            if (loadCancellation is not null && _pendingLoads.TryRemove(new(requestId, loadCancellation)))
+            {
+                ReturnCancellationSource(loadCancellation);
+            }
         }
     }
 
@@ -293,7 +313,9 @@ internal sealed class ServerConnection : IDisposable
     {
         int maxLength = _writer.QueuedBytes > MaxUnreadBytes ? MaxSmallReplyLength : FrameHeader.MaxReplyLength;
         long length = LengthOf(reply);
-        if (length <= maxLength && !reply.IsStreamed && _writer.TryAdd(requestId, FrameType.Reply, reply, ReplyCodec.Write, maxLength))
+        if (length <= maxLength
+            && !reply.IsStreamed
+            && _writer.TryAdd(requestId, FrameType.Reply, reply, ReplyCodec.Write, maxLength))
         {
             reply.Dispose();
             ReportMemoryUsage();

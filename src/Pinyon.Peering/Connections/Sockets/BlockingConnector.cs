@@ -32,7 +32,8 @@ internal static class BlockingConnector
         {
             socket.Dispose();
             if (!Volatile.Read(ref timedOut)) throw;
-            throw new TimeoutException($"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s", exception);
+            throw new TimeoutException(
+                $"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s", exception);
         }
 
         void OnTimeout()

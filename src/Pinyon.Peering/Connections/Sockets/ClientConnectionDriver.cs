@@ -8,7 +8,8 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <param name="member">The member to connect to.</param>
 /// <param name="options">The connect timeout, credentials and clock.</param>
 /// <param name="watchdog">Detects continuations that block the reading thread.</param>
-internal sealed class ClientConnectionDriver(ClientConnection connection, Member member, PeerConnectionOptions options, ReadLoopWatchdog watchdog)
+internal sealed class ClientConnectionDriver(
+    ClientConnection connection, Member member, PeerConnectionOptions options, ReadLoopWatchdog watchdog)
 {
     private Stream? _stream;
 

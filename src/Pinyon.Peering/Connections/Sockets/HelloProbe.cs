@@ -40,7 +40,8 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
         var reader = new FrameReader();
         FrameReadStatus read = FrameReadStatus.NeedMoreData;
         HelloMessage? hello = null;
-        while (read is FrameReadStatus.NeedMoreData && await stream.ReadAsync(reader.ReceiveBuffer, cancellation.Token) is > 0 and var count)
+        while (read is FrameReadStatus.NeedMoreData
+            && await stream.ReadAsync(reader.ReceiveBuffer, cancellation.Token) is > 0 and var count)
         {
             reader.Advance(count);
             read = reader.ReadHello(out hello);

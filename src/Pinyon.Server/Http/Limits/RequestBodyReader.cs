@@ -136,7 +136,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
                 if (!next.IsCompleted)
                 {
                     timer ??= time.CreateTimer(CancelRead, input, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-                    TimeSpan remaining = TransferTimeout.ForSize(body.Bytes.Length) - time.GetElapsedTime(startTimestamp);
+                    TimeSpan remaining =
+                        TransferTimeout.ForSize(body.Bytes.Length) - time.GetElapsedTime(startTimestamp);
                     timer.Change(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
                 }
 

@@ -12,7 +12,8 @@ namespace Pinyon.Server.Http.Limits;
 /// evicted for a new connection. If the wait times out, the connection is aborted. The same applies to sending the last
 /// bytes when the connection is closed.
 /// </remarks>
-internal sealed class WriteTimeoutPipe(ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
+internal sealed class WriteTimeoutPipe(
+    ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
     : PipeWriter, IDuplexPipe
 {
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(60);

@@ -27,7 +27,8 @@ internal static class FormParser
     {
         key = default;
         Span<Field> fields = [null];
-        return ReadFields(GetQueryBytes(request), ["key"], fields) ?? KeyPathParser.CreateKey(fields[0].GetValueOrDefault(), out key);
+        return ReadFields(GetQueryBytes(request), ["key"], fields)
+            ?? KeyPathParser.CreateKey(fields[0].GetValueOrDefault(), out key);
     }
 
     /// <summary>Reads the named fields from a request's form body and query string.</summary>

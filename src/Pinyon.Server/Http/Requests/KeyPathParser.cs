@@ -65,7 +65,11 @@ internal static class KeyPathParser
         }
 
         if (!Utf8.IsValid(bytes.Span)) return RequestError.BadRequest("The key is not UTF-8.");
-        if (bytes.Span.Contains((byte)0)) return RequestError.BadRequest("The key has a NUL, which no path can contain.");
+        if (bytes.Span.Contains((byte)0))
+        {
+            return RequestError.BadRequest("The key has a NUL, which no path can contain.");
+        }
+
         key = new CacheKey(bytes);
         return null;
     }

@@ -66,7 +66,8 @@ internal static class HttpResponses
         await using var writer = new Utf8JsonWriter(context.Response.BodyWriter);
         writer.WriteStartObject();
         string reason = GetReason(exception.Failed[0].Error!.Failure);
-        writer.WriteString("error", $"{exception.Failed.Count} of {exception.TotalCount} keys were not stored. {reason}");
+        writer.WriteString(
+            "error", $"{exception.Failed.Count} of {exception.TotalCount} keys were not stored. {reason}");
         writer.WriteStartArray("keys");
         foreach (BatchSetResult key in exception.Failed.Take(MaxListedKeys))
         {
@@ -86,7 +87,8 @@ internal static class HttpResponses
     /// The permissions of the request's token, or null if the token is missing or unknown.
     /// </param>
     /// <param name="requiredPermission">The permission that the request requires.</param>
-    public static Task WriteAccessDeniedAsync(HttpContext context, ClientPermissions? granted, ClientPermissions requiredPermission)
+    public static Task WriteAccessDeniedAsync(
+        HttpContext context, ClientPermissions? granted, ClientPermissions requiredPermission)
     {
         string permission = requiredPermission.ToString().ToLowerInvariant();
         bool hasAuthorizationHeader = context.Request.Headers.Authorization.Count > 0;

@@ -42,7 +42,11 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// <param name="escapeAsJson">True to escape the value as the contents of a JSON string.</param>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
     public async Task SendAsync(
-        HttpContext context, CacheEntry entry, ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> suffix, bool escapeAsJson)
+        HttpContext context,
+        CacheEntry entry,
+        ReadOnlyMemory<byte> prefix,
+        ReadOnlyMemory<byte> suffix,
+        bool escapeAsJson)
     {
         // The length of escaped text is not known in advance, so such a response uses chunked transfer encoding instead
         // of Content-Length.
@@ -70,7 +74,10 @@ internal sealed class StreamingResponse(TimeProvider time)
         finally
         {
             Interlocked.Decrement(ref _activeResponses);
-            if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, ConnectionLimitSetup.DefaultSendBufferSize);
+            if (usesLargeBuffers)
+            {
+                ConnectionLimitSetup.SetSendBuffer(context, ConnectionLimitSetup.DefaultSendBufferSize);
+            }
         }
     }
 
@@ -97,7 +104,8 @@ internal sealed class StreamingResponse(TimeProvider time)
             int carriedBytes = 0;
             for (long offset = 0; offset < entry.Length;)
             {
-                int count = await ReadAsync(entry, offset, buffer.AsMemory(carriedBytes, chunkSize - carriedBytes), cancellationToken);
+                int count = await ReadAsync(
+                    entry, offset, buffer.AsMemory(carriedBytes, chunkSize - carriedBytes), cancellationToken);
                 offset += count;
                 Span<byte> text = buffer.AsSpan(0, carriedBytes + count);
                 carriedBytes = offset < entry.Length ? JsonStringEncoder.GetIncompleteCharacterLength(text) : 0;

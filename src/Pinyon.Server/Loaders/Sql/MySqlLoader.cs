@@ -53,5 +53,7 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
     };
 
     protected override LoadResult? MapQueryError(Exception exception) =>
-        exception is MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError } ? TooManyColumns : null;
+        exception is MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError }
+            ? TooManyColumns
+            : null;
 }

@@ -86,7 +86,8 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
     }
 
     protected static LoadResult QueryFailed(string message) => LoadResult.Failed(
-        $"The query failed: {message[..Math.Min(message.Length, MaxErrorMessageLength)].ReplaceLineEndings(" ").TrimEnd('.')}.");
+        "The query failed: "
+        + $"{message[..Math.Min(message.Length, MaxErrorMessageLength)].ReplaceLineEndings(" ").TrimEnd('.')}.");
 
     /// <summary>Opens a connection and runs the query once.</summary>
     /// <returns>The result of the load, or null if the connection broke and the load should be retried.</returns>
@@ -101,8 +102,14 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
         catch (Exception exception)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (connection is null) return LoadResult.Failed($"The database cannot be opened: {DescribeConnectionError(exception)}.");
-            return connection.State == ConnectionState.Open ? MapQueryError(exception) ?? QueryFailed(exception.Message) : null;
+            if (connection is null)
+            {
+                return LoadResult.Failed($"The database cannot be opened: {DescribeConnectionError(exception)}.");
+            }
+
+            return connection.State == ConnectionState.Open
+                ? MapQueryError(exception) ?? QueryFailed(exception.Message)
+                : null;
         }
         finally
         {

@@ -4,7 +4,8 @@ namespace Pinyon.Server.Loaders.Sql;
 /// The settings of a cache group's SQL loader: the database connection, the query and the limits. This is not a record,
 /// because a record's <c>ToString</c> would print the password.
 /// </summary>
-internal sealed class SqlLoaderOptions(DatabaseKind kind, string connection, string query, int maxBytes, GroupOptions group)
+internal sealed class SqlLoaderOptions(
+    DatabaseKind kind, string connection, string query, int maxBytes, GroupOptions group)
 {
     /// <summary>
     /// The maximum number of file descriptors that one load uses. SQLite opens the database, its write-ahead log and

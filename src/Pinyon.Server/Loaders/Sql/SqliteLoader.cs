@@ -64,7 +64,10 @@ internal sealed class SqliteLoader : SqlLoader
         // Use a progress handler for cancellation. The driver ignores the token once a query is running, and
         // sqlite3_interrupt has no effect if it is called just before the query starts.
         raw.sqlite3_progress_handler(
-            connection.Handle, InstructionsPerCancellationCheck, _ => cancellationToken.IsCancellationRequested ? 1 : 0, null);
+            connection.Handle,
+            InstructionsPerCancellationCheck,
+            _ => cancellationToken.IsCancellationRequested ? 1 : 0,
+            null);
         return connection;
     }
 

@@ -147,11 +147,15 @@ internal sealed class SlotStates
     /// several current owners, and only some of them have sent their entries so far.
     /// </summary>
     public SlotStates WithPartlyImported(SlotSet slots) =>
-        slots.IsEmpty ? this : new SlotStates(_serving, _importing, _migrated, _partlyImported | slots, SpareSlots, _currentOwners);
+        slots.IsEmpty
+            ? this
+            : new SlotStates(_serving, _importing, _migrated, _partlyImported | slots, SpareSlots, _currentOwners);
 
     /// <summary>Returns a copy in which this node is no longer a spare replica for <paramref name="slots"/>.</summary>
     public SlotStates WithoutSpare(SlotSet slots) =>
-        (slots & SpareSlots).IsEmpty ? this : new SlotStates(_serving, _importing, _migrated, _partlyImported, SpareSlots - slots, _currentOwners);
+        (slots & SpareSlots).IsEmpty
+            ? this
+            : new SlotStates(_serving, _importing, _migrated, _partlyImported, SpareSlots - slots, _currentOwners);
 
     /// <summary>Returns a copy in which <paramref name="slots"/> have the given state.</summary>
     /// <param name="slots">The slots to change.</param>

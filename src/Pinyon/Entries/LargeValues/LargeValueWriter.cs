@@ -107,17 +107,21 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     {
         lock (_lock)
         {
-            _transfers.Find(each => !each.IsAborted && time.GetElapsedTime(each.StartedAt)
-                > RateGracePeriod + TimeSpan.FromSeconds(each.Uncommitted.BytesWritten / (double)MinBytesPerSecond))?.Abort();
+            _transfers
+                .Find(each => !each.IsAborted && time.GetElapsedTime(each.StartedAt) > RateGracePeriod
+                    + TimeSpan.FromSeconds(each.Uncommitted.BytesWritten / (double)MinBytesPerSecond))
+                ?.Abort();
         }
     }
 
     /// <summary>
     /// Tracks one value that is being received, so that the transfer can be aborted if it is too slow.
     /// </summary>
-    private sealed class IncomingTransfer(UncommittedEntry uncommitted, long startedAt, CancellationToken caller) : IDisposable
+    private sealed class IncomingTransfer(UncommittedEntry uncommitted, long startedAt, CancellationToken caller)
+        : IDisposable
     {
-        private readonly CancellationTokenSource _cancellation = CancellationTokenSource.CreateLinkedTokenSource(caller);
+        private readonly CancellationTokenSource _cancellation =
+            CancellationTokenSource.CreateLinkedTokenSource(caller);
 
         public UncommittedEntry Uncommitted => uncommitted;
 

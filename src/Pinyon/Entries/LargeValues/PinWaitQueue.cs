@@ -57,7 +57,10 @@ internal sealed class PinWaitQueue
         {
             await _headTurn.Reader.ReadAsync(linked.Token);
             using ITimer retryTimer = _time.CreateTimer(
-                static released => ((Channel<bool>)released!).Writer.TryWrite(true), _released, RetryInterval, RetryInterval);
+                static released => ((Channel<bool>)released!).Writer.TryWrite(true),
+                _released,
+                RetryInterval,
+                RetryInterval);
             try
             {
                 while (!tryAcquire()) await _released.Reader.ReadAsync(linked.Token);

@@ -80,7 +80,10 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     private int ReadPinned(EntryPin pin, Memory<byte> destination)
     {
         long offset = valueOffset + Position;
-        while (offset - _segmentOffset >= pin.Segments[_segmentIndex].Length) _segmentOffset += pin.Segments[_segmentIndex++].Length;
+        while (offset - _segmentOffset >= pin.Segments[_segmentIndex].Length)
+        {
+            _segmentOffset += pin.Segments[_segmentIndex++].Length;
+        }
 
         ReadOnlyMemory<byte> next = pin.Segments[_segmentIndex][(int)(offset - _segmentOffset)..];
         int count = Math.Min(next.Length, destination.Length);

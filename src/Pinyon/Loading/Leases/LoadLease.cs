@@ -56,7 +56,8 @@ internal sealed class LoadLease(long loadTimeout)
         };
     }
 
-    public void Grant(ulong version, long now) => _tokens.Add(new LeaseToken(version, now + RenewalTimeout, now + loadTimeout));
+    public void Grant(ulong version, long now) =>
+        _tokens.Add(new LeaseToken(version, now + RenewalTimeout, now + loadTimeout));
 
     public bool HasToken(ulong version) => !IsRevoked && _tokens.Exists(token => token.Version == version);
 

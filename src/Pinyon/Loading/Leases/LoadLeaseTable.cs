@@ -73,8 +73,15 @@ internal sealed class LoadLeaseTable(
             if (request.Operation is PeerOperation.RenewLoadLease) return new PeerResult(Renew(item));
             if (request.Operation is PeerOperation.ReleaseLoadLease) return new PeerResult(Release(item));
             LoadLeaseFlags flags = releaseFlags & LoadLeaseFlags.Failed;
-            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } answer) return answer;
-            if (releaseFlags.HasFlag(LoadLeaseFlags.ReleaseAllWaiters)) return new PeerResult(PeerStatus.LoadLeaseGranted);
+            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } answer)
+            {
+                return answer;
+            }
+
+            if (releaseFlags.HasFlag(LoadLeaseFlags.ReleaseAllWaiters))
+            {
+                return new PeerResult(PeerStatus.LoadLeaseGranted);
+            }
 
             long now = node.Time.Now;
             if (now >= waitUntil) return new PeerResult(PeerStatus.NotFound);
@@ -131,7 +138,10 @@ internal sealed class LoadLeaseTable(
     /// <summary>Removes the load leases whose holders stopped renewing them more than ten seconds ago.</summary>
     public void Tick()
     {
-        if (Volatile.Read(ref _bytes) > 0) RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
+        if (Volatile.Read(ref _bytes) > 0)
+        {
+            RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
+        }
     }
 
     private static int SizeOf(in CacheKey key) => BytesPerLease + key.Bytes.Length;
@@ -141,7 +151,8 @@ internal sealed class LoadLeaseTable(
     /// The result for the caller, or null if the caller must wait until <paramref name="changed"/> completes or until
     /// the time <paramref name="availableAt"/>, and then try again.
     /// </returns>
-    private PeerResult? TryAcquire(in PeerItem item, LoadLeaseFlags flags, out Task<LoadLeaseFlags> changed, out long availableAt)
+    private PeerResult? TryAcquire(
+        in PeerItem item, LoadLeaseFlags flags, out Task<LoadLeaseFlags> changed, out long availableAt)
     {
         changed = Task.FromResult(LoadLeaseFlags.None);
         availableAt = 0;
@@ -153,7 +164,9 @@ internal sealed class LoadLeaseTable(
             // Check the store again under the lease's lock: another caller's load has either stored its value by now,
             // or still holds its lease token.
             EntryLookupResult lookup = reader.Peek(item.Key, out _);
-            if (lookup.VisibleVersion != 0 && lookup.Version != item.ExpectedVersion && item.ExpectedVersion != AnyVersion)
+            if (lookup.VisibleVersion != 0
+                && lookup.Version != item.ExpectedVersion
+                && item.ExpectedVersion != AnyVersion)
             {
                 if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
                 return new PeerResult(PeerStatus.Found);

@@ -62,7 +62,11 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
     /// assign the slots differently.
     /// </exception>
     public DnsMembership(
-        Member self, HostPort name, IMemberProbe probe, ILoggerFactory? loggerFactory = null, TimeProvider? timeProvider = null)
+        Member self,
+        HostPort name,
+        IMemberProbe probe,
+        ILoggerFactory? loggerFactory = null,
+        TimeProvider? timeProvider = null)
         : this(self, name, probe, loggerFactory, timeProvider, System.Net.Dns.GetHostAddressesAsync)
     {
     }
@@ -183,12 +187,17 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
 
         // Forget the addresses that DNS no longer lists, because they may belong to another member when they reappear.
         foreach (IPAddress gone in _membersByAddress.Keys.Except(addresses)) _membersByAddress.Remove(gone);
-        IPAddress[] toProbe = [.. addresses.Where(address => probeAll || !_membersByAddress.ContainsKey(address)).Distinct()];
+        IPAddress[] toProbe =
+            [.. addresses.Where(address => probeAll || !_membersByAddress.ContainsKey(address)).Distinct()];
         Member?[] found = await Task.WhenAll(toProbe.Select(ProbeAsync));
         for (int i = 0; i < toProbe.Length; i++)
         {
             if (found[i] is not { } member) continue;
-            if (_membersByAddress.GetValueOrDefault(toProbe[i])?.Name != member.Name) await CheckOldAddressesAsync(member.Name);
+            if (_membersByAddress.GetValueOrDefault(toProbe[i])?.Name != member.Name)
+            {
+                await CheckOldAddressesAsync(member.Name);
+            }
+
             _membersByAddress[toProbe[i]] = member;
         }
 

@@ -53,7 +53,8 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
     /// Adds <paramref name="delta"/> to the local health multiplier, within the range 1 to 8. A positive value records
     /// a sign that this node is unhealthy, and a negative value records a success.
     /// </summary>
-    public void AdjustLocalHealth(int delta) => LocalHealthMultiplier = Math.Clamp(LocalHealthMultiplier + delta, 1, GossipParameters.MaxLocalHealthMultiplier);
+    public void AdjustLocalHealth(int delta) =>
+        LocalHealthMultiplier = Math.Clamp(LocalHealthMultiplier + delta, 1, GossipParameters.MaxLocalHealthMultiplier);
 
     /// <summary>
     /// Inserts a new or returning member at a random position in the current probe round, unless it is already
@@ -76,8 +77,18 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
         }
 
         Rumor? suspect = null;
-        if (_probe is { RelayCount: null } unanswered && now >= unanswered.StartedAt + (GossipParameters.ProbeTimeout * LocalHealthMultiplier)) StartIndirectProbes(unanswered);
-        if (_probe is { } expired && now >= expired.StartedAt + (GossipParameters.ProbeInterval * LocalHealthMultiplier)) suspect = FailProbe(expired);
+        if (_probe is { RelayCount: null } unanswered
+            && now >= unanswered.StartedAt + (GossipParameters.ProbeTimeout * LocalHealthMultiplier))
+        {
+            StartIndirectProbes(unanswered);
+        }
+
+        if (_probe is { } expired
+            && now >= expired.StartedAt + (GossipParameters.ProbeInterval * LocalHealthMultiplier))
+        {
+            suspect = FailProbe(expired);
+        }
+
         if (_probe is null && now >= _nextProbeAt) StartProbe(now);
         return suspect;
     }
@@ -120,7 +131,11 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
 
     private void StartProbe(long now)
     {
-        if (_round.Count == 0) _round.AddRange(table.PickRandom(int.MaxValue, random, self).Select(member => member.Name));
+        if (_round.Count == 0)
+        {
+            _round.AddRange(table.PickRandom(int.MaxValue, random, self).Select(member => member.Name));
+        }
+
         while (_round.Count > 0 && _probe is null)
         {
             Member? next = table.Find(_round[^1])?.Member;
@@ -142,7 +157,8 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
             outbox.Send(GossipPeer.FromMember(other), GossipMessageType.PingRequest, probe.Sequence, probe.Target.Name);
         }
 
-        outbox.Send(GossipPeer.FromMember(probe.Target), GossipMessageType.Ping, probe.Sequence, useNewConnection: true);
+        outbox.Send(
+            GossipPeer.FromMember(probe.Target), GossipMessageType.Ping, probe.Sequence, useNewConnection: true);
     }
 
     private Rumor? FailProbe(Probe probe)

@@ -76,7 +76,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         _logger = new NonThrowingLogger(logger);
         _start = time.GetTimestamp();
         _initialIncarnation = WallMilliseconds;
-        _dropLog = new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
+        _dropLog =
+            new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
         _members = new MutableMembership([options.Self]);
         _node = new GossipNode(
             options.Self,
@@ -129,8 +130,15 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
             // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
             // now, the await throws it to this caller.
             if (!_joined.TrySetResult()) await _joined.Task;
-            if (_foreignClusterReply is { From: var other }) GossipLog.ClusterNameMismatch(_logger, $"{other.Address}", _options.ClusterName);
-            else GossipLog.NoSeedReplied(_logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
+            if (_foreignClusterReply is { From: var other })
+            {
+                GossipLog.ClusterNameMismatch(_logger, $"{other.Address}", _options.ClusterName);
+            }
+            else
+            {
+                GossipLog.NoSeedReplied(
+                    _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
+            }
         }
     }
 
@@ -212,7 +220,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     /// The highest incarnation number that this node accepts in a rumor. It is one day ahead of the wall clock, or of
     /// the start time plus the uptime if that is later, so that setting the wall clock back has no effect.
     /// </summary>
-    private ulong MaxAcceptedIncarnation => Math.Max(WallMilliseconds, _initialIncarnation + (ulong)Now) + MaxIncarnationLead;
+    private ulong MaxAcceptedIncarnation =>
+        Math.Max(WallMilliseconds, _initialIncarnation + (ulong)Now) + MaxIncarnationLead;
 
     private static string Describe(GossipError error) => error switch
     {

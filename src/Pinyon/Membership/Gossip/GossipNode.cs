@@ -122,7 +122,9 @@ internal sealed class GossipNode
         {
             bool isIdle = IsAnnounced && !HasRumors && !_table.HasSuspects;
             if (!isIdle || _prober.NextProbeAt is not { } next) return GossipParameters.TickInterval;
-            return next > _time ? Math.Min(next - _time, GossipParameters.IdleTickInterval) : GossipParameters.IdleTickInterval;
+            return next > _time
+                ? Math.Min(next - _time, GossipParameters.IdleTickInterval)
+                : GossipParameters.IdleTickInterval;
         }
     }
 
@@ -201,7 +203,11 @@ internal sealed class GossipNode
         if (ConflictingMember is not null) return [];
         _local.Leave(_time);
         if (!IsAnnounced) return [];
-        foreach (Member member in _table.PickRandom(LeaveFanout, _random)) _outbox.SendRumor(GossipPeer.FromMember(member), _local.Rumor);
+        foreach (Member member in _table.PickRandom(LeaveFanout, _random))
+        {
+            _outbox.SendRumor(GossipPeer.FromMember(member), _local.Rumor);
+        }
+
         return _outbox.Drain();
     }
 
@@ -286,7 +292,8 @@ internal sealed class GossipNode
     {
         _table.Prune(_time);
         HashSet<HostPort> liveAddresses = [.. _table.All.Where(r => r.Member.IsLive).Select(r => r.Member.Address)];
-        GossipPeer[] seeds = [.. _seeds.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
+        GossipPeer[] seeds =
+            [.. _seeds.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.DeadMembers.Select(GossipPeer.FromMember)];
 
         // Contact one seed and the two most recently dead members first, because they are the most likely to be on the
@@ -295,7 +302,10 @@ internal sealed class GossipNode
         GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
         _random.Shuffle(others);
         GossipPeer[] missing = [.. seeds.Take(1), .. dead.Take(2), .. others];
-        foreach (GossipPeer peer in missing.Take(GossipParameters.ReconnectFanout)) _outbox.Send(peer, GossipMessageType.Pull);
+        foreach (GossipPeer peer in missing.Take(GossipParameters.ReconnectFanout))
+        {
+            _outbox.Send(peer, GossipMessageType.Pull);
+        }
 
         if (!HasJoined && _time < GossipParameters.JoinTimeout)
         {

@@ -30,14 +30,20 @@ internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueu
         return messages;
     }
 
-    public void Send(GossipPeer to, GossipMessageType kind, uint sequence = 0, string subject = "", bool useNewConnection = false)
+    public void Send(
+        GossipPeer to, GossipMessageType kind, uint sequence = 0, string subject = "", bool useNewConnection = false)
     {
         // If the receiver is considered suspect, dead or departed, put that rumor first so that the receiver can refute
         // it (Lifeguard's buddy system).
-        List<Rumor> piggybacked = table.Find(to.Name) is { State: not MemberState.Alive } aboutReceiver ? [aboutReceiver] : [];
+        List<Rumor> piggybacked = table.Find(to.Name) is { State: not MemberState.Alive } aboutReceiver
+            ? [aboutReceiver]
+            : [];
         rumors.FillMessage(piggybacked, MaxRumorBytes);
         if (kind is GossipMessageType.Rumors && piggybacked.Count == 0) return;
-        Add(to, new GossipMessage(kind) { Sequence = sequence, Subject = subject, Rumors = piggybacked }, useNewConnection);
+        Add(
+            to,
+            new GossipMessage(kind) { Sequence = sequence, Subject = subject, Rumors = piggybacked },
+            useNewConnection);
     }
 
     /// <summary>

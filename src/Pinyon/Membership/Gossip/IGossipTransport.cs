@@ -13,5 +13,6 @@ internal interface IGossipTransport
     /// <param name="useNewConnection">True to open a new connection instead of reusing an existing one.</param>
     /// <param name="cancellationToken">A token that cancels the send.</param>
     /// <exception cref="Exception">The message could not be sent.</exception>
-    Task SendAsync(GossipPeer to, ReadOnlyMemory<byte> message, bool useNewConnection, CancellationToken cancellationToken);
+    Task SendAsync(
+        GossipPeer to, ReadOnlyMemory<byte> message, bool useNewConnection, CancellationToken cancellationToken);
 }

@@ -57,6 +57,9 @@ internal sealed class RumorQueue(MemberTable table)
     // message.
     private void RemoveSuperseded()
     {
-        for (int sendCount = 0; sendCount < _queuesBySendCount.Count; sendCount++) _queuesBySendCount[sendCount] = new(_queuesBySendCount[sendCount].Where(IsCurrent));
+        for (int sendCount = 0; sendCount < _queuesBySendCount.Count; sendCount++)
+        {
+            _queuesBySendCount[sendCount] = new(_queuesBySendCount[sendCount].Where(IsCurrent));
+        }
     }
 }

@@ -26,7 +26,8 @@ internal sealed class Suspicion
         _expectedConfirmations = GossipParameters.SuspicionMultiplier - 2;
         // The cluster is too small to provide that many confirmations, so expect none.
         if (memberCount - 2 < _expectedConfirmations) _expectedConfirmations = 0;
-        _minTimeout = GossipParameters.SuspicionMultiplier * Math.Max(1, Math.Log10(memberCount)) * GossipParameters.ProbeInterval;
+        _minTimeout = GossipParameters.SuspicionMultiplier * Math.Max(1, Math.Log10(memberCount))
+            * GossipParameters.ProbeInterval;
     }
 
     /// <summary>Records that another member also suspects the target, which shortens the timeout.</summary>

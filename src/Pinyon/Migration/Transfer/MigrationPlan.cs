@@ -43,7 +43,8 @@ internal sealed class MigrationPlan
     /// <summary>
     /// Returns the link to the member to which the slot is being migrated, or null if the slot is not in this plan.
     /// </summary>
-    public MemberLink? FindTarget(int slot) => _migrationIndexes[slot] is > 0 and var index ? Migrations[index - 1].Target : null;
+    public MemberLink? FindTarget(int slot) =>
+        _migrationIndexes[slot] is > 0 and var index ? Migrations[index - 1].Target : null;
 
     /// <summary>Adds entries that a target has accepted to the per-slot statistics.</summary>
     public void RecordSent(ReplicaWrite[] writes)
@@ -111,7 +112,11 @@ internal sealed class MigrationPlan
             // below.
             MemberLink? target = FindTarget(view, remaining.Slots().First(), isLeaving);
             SlotSet slots = remaining.Where(slot => FindTarget(view, slot, isLeaving) == target);
-            if (target is not null && !slots.IsEmpty) byTarget[target] = byTarget.GetValueOrDefault(target, SlotSet.Empty) | slots;
+            if (target is not null && !slots.IsEmpty)
+            {
+                byTarget[target] = byTarget.GetValueOrDefault(target, SlotSet.Empty) | slots;
+            }
+
             remaining -= slots;
         }
 

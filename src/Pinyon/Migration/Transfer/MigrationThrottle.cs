@@ -111,7 +111,8 @@ internal sealed class MigrationThrottle(NodeContext node) : IViewObserver
         bool IsNew(MemberLink link) => before.FindLink(link.Member.Name) is null;
 
         bool GainsSlots(MemberLink link) =>
-            !(after.GetSlotsAssignedTo(link) & (IsNew(link) ? before.ServedSlots : before.ServedSlots & before.AssignedSlots)).IsEmpty;
+            !(after.GetSlotsAssignedTo(link)
+                & (IsNew(link) ? before.ServedSlots : before.ServedSlots & before.AssignedSlots)).IsEmpty;
     }
 
     void IViewObserver.OnLinkChanged(MemberLink link)
@@ -119,5 +120,6 @@ internal sealed class MigrationThrottle(NodeContext node) : IViewObserver
         if (IsDownOrNeedsResync(link)) Lift();
     }
 
-    private static bool IsDownOrNeedsResync(MemberLink link) => link.State is LinkState.Down || !link.Hints.ResyncSlots.IsEmpty;
+    private static bool IsDownOrNeedsResync(MemberLink link) =>
+        link.State is LinkState.Down || !link.Hints.ResyncSlots.IsEmpty;
 }

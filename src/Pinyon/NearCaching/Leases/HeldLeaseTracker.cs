@@ -13,7 +13,9 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     /// otherwise.
     /// </summary>
     public HeldLease? GetValidLease(ulong ringChecksum, long now) =>
-        Volatile.Read(ref _current) is { } lease && lease.RingChecksum == ringChecksum && lease.IsValid(now) ? lease : null;
+        Volatile.Read(ref _current) is { } lease && lease.RingChecksum == ringChecksum && lease.IsValid(now)
+            ? lease
+            : null;
 
     /// <summary>
     /// Returns true if the next request to the owner should ask for a read lease, because there is none for this ring
@@ -66,7 +68,11 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     public bool Tick(ulong ringChecksum, long now)
     {
         if (Volatile.Read(ref _current) is not { } lease) return false;
-        if (lease.IsValid(now)) return lease.RingChecksum == ringChecksum && lease.IsRenewalDue(now) && lease.WasRecentlyUsed(now);
+        if (lease.IsValid(now))
+        {
+            return lease.RingChecksum == ringChecksum && lease.IsRenewalDue(now) && lease.WasRecentlyUsed(now);
+        }
+
         if (Interlocked.CompareExchange(ref _current, null, lease) == lease) CountIfLost(lease, ringChecksum, now);
         return false;
     }

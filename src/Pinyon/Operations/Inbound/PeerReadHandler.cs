@@ -71,7 +71,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
-                    share = await budget.ReserveAsync(MaxReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
+                    share = await budget.ReserveAsync(
+                        MaxReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
                         ?? share;
                     if (share != BudgetReservation.None)
                     {
@@ -95,7 +96,9 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0].Key);
-                reply.SetFirst(NeedsLoad(group, request, lookup) ? null : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted));
+                reply.SetFirst(NeedsLoad(group, request, lookup)
+                    ? null
+                    : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted));
             }
 
             // 3. Load the missing keys, and charge the loaded values to the message budget until the reply is sent.
@@ -104,7 +107,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
                 reply.AddLoaded(missing, await LoadAsync(group, request, missing, cancellationToken));
-                share = await budget.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken) ?? reply.RejectValues();
+                share = await budget.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
+                    ?? reply.RejectValues();
             }
 
             share.ShrinkTo(reply.Bytes);
@@ -140,8 +144,14 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         void Cancel()
         {
             delayed = indexes.Count;
-            if (Interlocked.Add(ref _delayedCancellations, delayed) <= MaxDelayedCancellations) delayedCancellation.CancelAfter(CancelDelay);
-            else delayedCancellation.Cancel();
+            if (Interlocked.Add(ref _delayedCancellations, delayed) <= MaxDelayedCancellations)
+            {
+                delayedCancellation.CancelAfter(CancelDelay);
+            }
+            else
+            {
+                delayedCancellation.Cancel();
+            }
         }
     }
 
@@ -161,7 +171,9 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         bool isGranted = TryGrant(group, readLease, item);
         if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
         EntryLookupResult lookup = group.Lookup(key, maxValueBytes);
-        return NeedsLoad(group, request, lookup) ? null : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
+        return NeedsLoad(group, request, lookup)
+            ? null
+            : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
     }
 
     private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>

@@ -55,7 +55,10 @@ internal sealed class PeerRequestHandler(
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
             request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);
         node.Clock.Observe(request.Header.Clock);
-        if (request.Header.RingChecksum != view.RingChecksum && request.Header.RingChecksum != 0) node.Counters.RingMismatches.Add(1);
+        if (request.Header.RingChecksum != view.RingChecksum && request.Header.RingChecksum != 0)
+        {
+            node.Counters.RingMismatches.Add(1);
+        }
 
         GrantedLease? readLease = view.FindReadLease(request.Header);
         views.ReadLeases.BeginRequest(readLease, request);
@@ -63,14 +66,17 @@ internal sealed class PeerRequestHandler(
         {
             PeerOperation.RenewReadLease => ([], BudgetReservation.None),
             PeerOperation.ImportSlots => (
-                [await migrator.HandleImportRequestAsync(request) with { Version = importer.RunId }], BudgetReservation.None),
-            PeerOperation.MigrateSlots => ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
+                [await migrator.HandleImportRequestAsync(request) with { Version = importer.RunId }],
+                BudgetReservation.None),
+            PeerOperation.MigrateSlots =>
+                ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
             PeerOperation.Publish => ([await Channels.ReceiveAsync(request.Items[0])], BudgetReservation.None),
             _ when group is null => (HandleUnknownGroup(view, request), BudgetReservation.None),
             PeerOperation.Get or PeerOperation.Load =>
                 await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
             PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
-            PeerOperation.Explain or PeerOperation.Touch => await ReadMetadataAsync(group, view, request, cancellationToken),
+            PeerOperation.Explain or PeerOperation.Touch =>
+                await ReadMetadataAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
             _ when request.Operation.IsLoadLeaseOperation() =>
                 ([await group.LoadLeases.HandleAsync(request, cancellationToken)], BudgetReservation.None),

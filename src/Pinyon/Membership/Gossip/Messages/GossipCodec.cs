@@ -124,7 +124,11 @@ internal static class GossipCodec
     public static string? Validate(Member member)
     {
         if (member.Zone.Length > MaxZoneLength) return $"its zone has more than {MaxZoneLength} characters";
-        if (member.ClientEndpoints.Count > MaxClientEndpoints) return $"it has more than {MaxClientEndpoints} client endpoints";
+        if (member.ClientEndpoints.Count > MaxClientEndpoints)
+        {
+            return $"it has more than {MaxClientEndpoints} client endpoints";
+        }
+
         int endpointsLength = member.ClientEndpoints.Sum(endpoint => endpoint.Key.Length + endpoint.Value.Host.Length);
         return endpointsLength > MaxClientEndpointsLength
             ? $"the names and addresses of its client endpoints have more than {MaxClientEndpointsLength} characters"

@@ -20,7 +20,9 @@ internal ref struct GossipReader(ReadOnlySpan<byte> bytes)
     public byte ReadByte() => ReadBytes(1) is [var value] ? value : default;
 
     public ushort ReadUInt16() =>
-        ReadBytes(sizeof(ushort)) is { IsEmpty: false } value ? BinaryPrimitives.ReadUInt16LittleEndian(value) : default;
+        ReadBytes(sizeof(ushort)) is { IsEmpty: false } value
+            ? BinaryPrimitives.ReadUInt16LittleEndian(value)
+            : default;
 
     public uint ReadUInt32() =>
         ReadBytes(sizeof(uint)) is { IsEmpty: false } value ? BinaryPrimitives.ReadUInt32LittleEndian(value) : default;
