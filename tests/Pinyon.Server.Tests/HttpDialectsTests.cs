@@ -15,7 +15,8 @@ public sealed class HttpDialectsTests
                 + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
 
         GeneratedPage.ShouldBeCurrent("protocols/http.md", page =>
-            $"{page.Split("-->")[0]}-->\n\n| path | right for GET and HEAD | for other methods |\n|---|---|---|\n"
+            $"{page.Split("-->")[0]}-->\n\n| Path | Permission for GET and HEAD | Permission for other methods |\n"
+                + "|---|---|---|\n"
                 + $"{rows}\n<!-- End{page.Split("<!-- End")[1]}");
     }
 
