@@ -20,7 +20,7 @@ internal static class ObservationPage
         recorded for each request, so their counts are the request counts. All other instruments report the node's own
         counters, which are read once per scrape.
 
-        | tag | on | value |
+        | Tag | Present on | Value |
         |---|---|---|
         | `pinyon.node` | every measurement | The node's name. |
         | `pinyon.group` | measurements of a group | The group's name, or `unknown` if this node has no such group. |
@@ -33,7 +33,7 @@ internal static class ObservationPage
         The result is `done` for a successful request that covers several keys, and `answered` for a call between
         members that received a reply.
 
-        | instrument | kind | unit | description |
+        | Instrument | Kind | Unit | Description |
         |---|---|---|---|
 
         """;
@@ -56,7 +56,7 @@ internal static class ObservationPage
 
         A node logs these events in the category `Pinyon.PinyonNode`. The event IDs are stable.
 
-        | id | name | level | message |
+        | ID | Name | Level | Message |
         |---|---|---|---|
 
         """;
