@@ -1,22 +1,23 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>What clients can hold, and the loads that they cause.</summary>
+/// <summary>The rows of <see cref="LimitTable"/> for HTTP clients and for loads.</summary>
 internal static class ClientRows
 {
     public static Limit[] Clients =>
     [
         new()
         {
-            Resource = "Connections",
-            Bound = "{--max-connections}, or what the limit of open files leaves",
-            Time = "{ServerHost.IdleTimeout} without a request, {ServerHost.HeadersTimeout} for a request's head",
-            WhenFull = "The longest idle one is closed; if none is idle, the new one",
+            Resource = "Client connections",
+            Bound = "{--max-connections}, or fewer if the open file limit is too low",
+            Time = "{ServerHost.IdleTimeout} while idle, {ServerHost.HeadersTimeout} to send the request headers",
+            WhenFull = "The connection that has been idle longest is closed; if none is idle, the new connection is "
+                + "closed",
             Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRefused"],
             Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndHarmNobody",
         },
         new()
         {
-            Resource = "A TLS handshake, where the node has a certificate",
+            Resource = "TLS handshakes, if the node has an HTTP certificate",
             Bound = "One for each connection",
             Time = "{HttpsCertificateProvider.HandshakeTimeout}",
             WhenFull = "The connection is closed",
@@ -24,118 +25,121 @@ internal static class ClientRows
         },
         new()
         {
-            Resource = "Files and sockets",
-            Bound = "`ulimit -n`: {FileDescriptorBudget.Reserved} are kept for the process itself, and some "
-                + "for members and loads",
-            WhenFull = "The limits of connections add up to less",
+            Resource = "Open files and sockets",
+            Bound = "`ulimit -n`, of which {FileDescriptorBudget.Reserved} are reserved for the process itself, and "
+                + "more for peer connections and loads",
+            WhenFull = "The node lowers its connection limits to fit",
             Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_HarmNobody",
         },
         new()
         {
-            Resource = "The line of a request",
+            Resource = "Length of the HTTP request line",
             Bound = "{ServerHost.MaxRequestLine:bytes}",
             Time = "{ServerHost.HeadersTimeout}",
-            WhenFull = "414",
+            WhenFull = "The request fails with 414",
             Test = "HttpRequestTests.RequestLine_LongerThanThatOfAnyKey_IsRefused",
         },
         new()
         {
-            Resource = "A request's body",
+            Resource = "Size of a request body",
             Bound = "{--max-body}",
-            Time = "{TransferTimeout.GracePeriod}, and 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} that has come",
-            WhenFull = "413; 408 if it comes too slowly",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
+                + "received",
+            WhenFull = "The request fails with 413, or with 408 if the body arrives too slowly",
             Test = "RequestBodiesTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
         },
         new()
         {
-            Resource = "Answers that a client does not read",
-            Bound = "{ServerHost.MaxResponseBuffer:bytes} and one more answer; its connection counts as idle",
+            Resource = "Responses that a client has not read",
+            Bound = "{ServerHost.MaxResponseBuffer:bytes} plus one response; the connection counts as idle meanwhile",
             Time = "{WriteTimeoutPipe.WriteTimeout}",
             WhenFull = "The connection is closed",
             Test = "UnreadAnswersTests.Clients_ThatNeverRead_KeepNoOtherOutAndHoldNoSockets",
         },
         new()
         {
-            Resource = "A JSON body",
-            Bound = "Nested {JsonBodyParser.MaxDepth} deep; {SdcsBodyParser.MaxFields} keys of SDCS",
-            WhenFull = "400; 413",
+            Resource = "Structure of a JSON body",
+            Bound = "{JsonBodyParser.MaxDepth} levels of nesting; {SdcsBodyParser.MaxFields} keys in an SDCS request",
+            WhenFull = "The request fails with 400 (nesting) or 413 (keys)",
             Test = "LrucacheTests.Document_NestedTooDeeply_IsRefusedWithTheLimit",
         },
         new()
         {
-            Resource = "Fields of a form or a query",
-            Bound = "{Form.MaxFields}, decoded in the memory of their request",
-            WhenFull = "413",
+            Resource = "Fields in a form or query string",
+            Bound = "{FormParser.MaxFields}; they are decoded within the request's own buffer",
+            WhenFull = "The request fails with 413",
             Test = "SpringcacheTests.Form_OfTooManyFields_IsRefused",
         },
         new()
         {
-            Resource = "A connection after a request whose end is ambiguous",
-            Bound = "No further request",
+            Resource = "Requests that follow a request of ambiguous length on the same connection",
+            Bound = "None, to prevent request smuggling",
             WhenFull = "The connection is closed",
             Test = "SmugglingTests.Request_HiddenInAnother_IsNeverRun",
         },
         new()
         {
-            Resource = "Pings that `/setpeer` causes",
+            Resource = "Pings triggered by `/setpeer`",
             Bound = "One at a time for each member",
             Time = "{LinkProber.PingTimeout}",
-            WhenFull = "Requests share the next one",
+            WhenFull = "Waiting requests share the next ping",
             Test = "PingTests.Pings_OfManyCallers_AreShared",
         },
         new()
         {
-            Resource = "A line of the shell",
-            Bound = "{Terminal.MaxLineLength} characters; {ShellText.MaxDisplayedBytes:bytes} of a value are shown",
-            WhenFull = "The line is refused",
+            Resource = "Length of a line in the interactive shell",
+            Bound = "{Terminal.MaxLineLength} characters of input; {ShellText.MaxDisplayedBytes:bytes} of a value are "
+                + "displayed",
+            WhenFull = "The input line is rejected",
             Test = "ShellCommandsTests.Line_TooLong_IsRefusedAndNotRunInPart",
         },
         new()
         {
-            Resource = "All bodies together",
-            Bound = "A quarter of `--memory`, or twice `--max-body` if that is more; "
-                + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} of each connection are always accepted",
-            WhenFull = "503",
+            Resource = "Total size of all request bodies in flight",
+            Bound = "A quarter of `--memory`, or twice `--max-body` if that is larger; "
+                + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} for each connection are always accepted",
+            WhenFull = "The request fails with 503",
             Shown = ["clients.bodyBytes"],
             Test = "RequestBodiesTests.Read_WhileOthersHoldAllThereIs_IsBusyAndThenServed",
         },
         new()
         {
-            Resource = "A long value that a client reads",
-            Bound = "{StreamingResponse.ChunkSize:bytes} of it in memory beside the store, and "
-                + "{StreamingResponse.LargeSendBuffer:bytes} in the system's buffers; with more than {StreamingResponse.MaxLargeBufferResponses} "
-                + "such readers, {StreamingResponse.SmallChunkSize:bytes} and {ConnectionLimitSetup.DefaultSendBufferSize:bytes} for the others",
-            Time = "{TransferTimeout.GracePeriod}, and 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
+            Resource = "Buffers for streaming a large value to a client",
+            Bound = "{StreamingResponse.ChunkSize:bytes} in the process and {StreamingResponse.LargeSendBuffer:bytes} "
+                + "in the socket for up to {StreamingResponse.MaxLargeBufferResponses} responses; "
+                + "{StreamingResponse.SmallChunkSize:bytes} and {ConnectionLimitSetup.DefaultSendBufferSize:bytes} "
+                + "for each further response",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The connection is closed",
             Test = "LongAnswerTests.Client_ThatReadsSlowly_LosesItsConnection",
         },
         new()
         {
-            Resource = "Answers of `/metrics`, and those of the dashboard",
-            Bound = "{ReportLimiter.MaxConcurrentReports} of each at once",
-            Time = "{ReportLimiter.SendTimeout}, then the request is aborted",
-            WhenFull = "503",
+            Resource = "Concurrent responses from `/metrics` and from the dashboard",
+            Bound = "{ReportLimiter.MaxConcurrentReports} of each",
+            Time = "{ReportLimiter.SendTimeout}, after which the request is aborted",
+            WhenFull = "Further requests fail with 503",
             Test = "MetricsTests.Scrapes_ThatAreNotRead_AreBounded",
         },
         new()
         {
-            Resource = "Series of a metric",
+            Resource = "Time series of one metric",
             Bound = "{MetricFamily.MaxSeries}",
-            WhenFull = "New ones are not counted until a scrape has dropped those that did not change",
+            WhenFull = "New series are not recorded until a scrape has dropped the series that did not change",
             Test = "MetricsTests.Series_WithoutEnd_AreBoundedAndMakeRoom",
         },
         new()
         {
             Resource = "Hot keys on the dashboard",
-            Bound = "{DashboardReports.MaxHotKeys}, and {DashboardReports.MaxKeyLength:bytes} of each",
-            WhenFull = "The rest is not shown",
+            Bound = "{DashboardReports.MaxHotKeys} keys, and {DashboardReports.MaxKeyLength:bytes} of each key",
+            WhenFull = "Further keys are omitted, and longer keys are truncated",
             Test = "DashboardTests.Reports_OfOddKeys_AreShortAndHaveNoValue",
         },
         new()
         {
-            Resource = "Lines in the log",
-            Bound = "One of each kind in {RateLimitedLoggerProvider.Interval}, with a count",
-            WhenFull = "Further ones are counted",
+            Resource = "Log messages that remote connections can trigger",
+            Bound = "One message of each kind every {RateLimitedLoggerProvider.Interval}",
+            WhenFull = "Further messages are suppressed, and their count is logged",
             Test = "StrangersLogTests.Flood_OfOneKind_IsALineAMinuteWithACount",
         },
     ];
@@ -144,64 +148,64 @@ internal static class ClientRows
     [
         new()
         {
-            Resource = "Loads of a group under way",
-            Bound = "{GroupOptions.MaxConcurrentLoads}, or `max-concurrent-loads` of the group",
-            Time = "{GroupOptions.LoadTimeout}, or `load-timeout` of the group",
-            WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
+            Resource = "Concurrent loads in a group",
+            Bound = "The group's `max-concurrent-loads` (default {GroupOptions.MaxConcurrentLoads})",
+            Time = "The group's `load-timeout` (default {GroupOptions.LoadTimeout})",
+            WhenFull = "Further loads wait in a queue and fail with 503 at their deadline",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
             Test = "HangingLoaderTests.Callers_BeyondTheLimitOfLoads_WaitTheirTurnOrAreToldThatItIsBusy",
         },
         new()
         {
-            Resource = "Threads of a group's loader",
-            Bound = "Twice `max-concurrent-loads` of the group",
-            Time = "{LoaderTaskScheduler.IdleTimeout} without work",
-            WhenFull = "The next load waits for its turn",
+            Resource = "Threads that run a group's loader",
+            Bound = "Twice the group's `max-concurrent-loads`",
+            Time = "{LoaderTaskScheduler.IdleTimeout} while idle",
+            WhenFull = "Further loads wait in a queue",
             Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
         },
         new()
         {
-            Resource = "The answer of an origin",
-            Bound = "{ConfiguredGroup.DefaultMaxValueBytes:bytes}, or `max-value-size` of the group",
-            Time = "As the load",
+            Resource = "Size of a response from an origin",
+            Bound = "The group's `max-value-size` (default {ConfiguredGroup.DefaultMaxValueBytes:bytes})",
+            Time = "The group's `load-timeout`",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
             Test = "HttpLoaderTests.Load_BodyWithoutEnd_FailsAtTheLimit",
         },
         new()
         {
-            Resource = "Connections of a group to a database host",
-            Bound = "{ConfiguredGroup.DefaultSqlLoads}, or `max-concurrent-loads`; each counts as "
-                + "{SqlLoaderOptions.FileDescriptorsPerLoad} open files",
-            Time = "{SqlLoader.ConnectTimeoutSeconds} s to open, about {SqlLoader.IdleTimeoutSeconds} s without work",
-            WhenFull = "The next load waits for its turn",
+            Resource = "Connections from a group to a database host",
+            Bound = "The group's `max-concurrent-loads` (default {ConfiguredGroup.DefaultSqlLoads}); each connection "
+                + "counts as {SqlLoaderOptions.FileDescriptorsPerLoad} open files",
+            Time = "{SqlLoader.ConnectTimeoutSeconds} s to connect, about {SqlLoader.IdleTimeoutSeconds} s while idle",
+            WhenFull = "Further loads wait in a queue",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_ManyAtOnce_ShareTheGroupsConnections",
         },
         new()
         {
-            Resource = "A query that hangs",
-            Bound = "One for each connection",
-            Time = "As the load; {SqliteLoader.LockTimeoutSeconds} s for a lock of SQLite",
-            WhenFull = "It is cancelled at the database; a connection that stays silent is closed",
+            Resource = "Running SQL queries",
+            Bound = "One for each database connection",
+            Time = "The group's `load-timeout`; {SqliteLoader.LockTimeoutSeconds} s to acquire a SQLite lock",
+            WhenFull = "The query is cancelled in the database, and a connection that does not respond is closed",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_QueryHangs_IsCancelledAtTheServer",
         },
         new()
         {
-            Resource = "Rows of a query",
-            Bound = "The database sends {SqlLoader.MaxRows} at most",
-            Time = "As the load",
-            WhenFull = "The load fails at the second row",
+            Resource = "Rows returned by a SQL query",
+            Bound = "The database sends at most {SqlLoader.MaxRows}",
+            Time = "The group's `load-timeout`",
+            WhenFull = "The load fails if there is a second row",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_RowsWithoutEnd_FailsAtTheSecond",
         },
         new()
         {
-            Resource = "The value of a query",
-            Bound = "{ConfiguredGroup.DefaultMaxValueBytes:bytes}, or `max-value-size`; several times that while it "
-                + "is converted",
-            Time = "As the load",
+            Resource = "Size of a value returned by a SQL query",
+            Bound = "The group's `max-value-size` (default {ConfiguredGroup.DefaultMaxValueBytes:bytes}); converting "
+                + "the value temporarily uses several times that much",
+            Time = "The group's `load-timeout`",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlGroupTests.Get_DatabaseStartsAfterTheNodes_LoadsWithinBounds",

@@ -1,47 +1,49 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>What the callers of a HybridCache can hold, here and at owners.</summary>
+/// <summary>The rows of <see cref="LimitTable"/> for HybridCache.</summary>
 internal static class HybridRows
 {
     public static Limit[] All =>
     [
         new()
         {
-            Resource = "Objects in the first level, on the garbage-collected heap (`pinyon.hybrid.local.usage`)",
+            Resource = "Objects in the L1 cache, on the managed heap (metric `pinyon.hybrid.local.usage`)",
             Bound = "`MaximumLocalEntries` and `MaximumLocalBytes`",
-            Time = "Their expiration, and up to {ClusterHybridCache.SweepInterval} more",
-            WhenFull = "Objects that are not read are evicted",
+            Time = "The object's expiration, plus up to {ClusterHybridCache.SweepInterval}",
+            WhenFull = "Objects that are not being read are evicted",
             Test = "FirstLevelTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
         },
         new()
         {
-            Resource = "A value",
+            Resource = "Size of a serialized value",
             Bound = "`MaximumPayloadBytes`",
-            WhenFull = "It is returned, and not cached",
+            WhenFull = "The value is returned to the caller but is not cached",
             Test = "PayloadTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
         },
         new()
         {
-            Resource = "Rights to load, at an owner",
+            Resource = "Load leases at an owner",
             Bound = "{LocalGroup.MaxLoadLeaseBytes:bytes} for each group",
-            Time = "While their callers extend them, and 12 s more",
-            WhenFull = "The factories of other keys run uncached",
+            Time = "12 s after the lease holder's last renewal",
+            WhenFull = "Factories for further keys run without a lease, and their results are not cached",
             Test = "RightToLoadTests.Rights_BeyondTheirBytes_AreRefusedAndTheirFactoriesRunUncached",
         },
         new()
         {
-            Resource = "Factories of one key",
-            Bound = "{LoadLease.MaxTokens} with the right to load",
+            Resource = "Concurrent factory calls for one key",
+            Bound = "{LoadLease.MaxTokens} that hold the load lease",
             Time = "`MaximumFactoryTime`",
             WhenFull = "Other callers wait",
             Test = "RightToLoadTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstIsKept",
         },
         new()
         {
-            Resource = "Removed tags, at every member and in any group",
-            Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory, {InvalidationWatermarks.BytesPerTag} bytes each",
-            Time = "Ten minutes, and for as long as a member is down",
-            WhenFull = "The oldest quarter is merged, which also removes older entries with other tags",
+            Resource = "Invalidation watermarks of removed tags, on every member and in every group",
+            Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory, at "
+                + "{InvalidationWatermarks.BytesPerTag} bytes for each tag",
+            Time = "Ten minutes, or longer while a member is down",
+            WhenFull = "The oldest quarter of the watermarks is merged, which also invalidates older entries that "
+                + "have other tags",
             Test = "EntryFloorsTests.TagFloors_MoreThanTheTableHolds_HideTooMuchRatherThanTooLittleAndAreCounted",
         },
     ];

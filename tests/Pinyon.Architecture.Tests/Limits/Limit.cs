@@ -1,24 +1,24 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>A resource that others can hold, and what bounds it.</summary>
-/// <remarks>Texts may name constants and settings in braces, as <see cref="LimitValues"/> describes.</remarks>
+/// <summary>One row of the limits page: a resource that clients or other nodes can consume, and its limit.</summary>
+/// <remarks>Texts may contain the placeholders that <see cref="LimitValues"/> describes.</remarks>
 internal sealed record Limit
 {
-    /// <summary>What is held.</summary>
+    /// <summary>The name of the resource.</summary>
     public required string Resource { get; init; }
 
-    /// <summary>How much of it there can be.</summary>
+    /// <summary>The maximum amount of the resource.</summary>
     public required string Bound { get; init; }
 
-    /// <summary>How long it can be held.</summary>
+    /// <summary>How long the resource can be held.</summary>
     public string Time { get; init; } = "–";
 
-    /// <summary>What happens when there is no more.</summary>
+    /// <summary>The node's behavior when the limit is reached.</summary>
     public required string WhenFull { get; init; }
 
-    /// <summary>Counters in the answer to <c>/statz</c>: <c>clients.connections</c>.</summary>
+    /// <summary>The JSON paths of related counters in <c>/statz</c>, such as <c>clients.connections</c>.</summary>
     public string[] Shown { get; init; } = [];
 
-    /// <summary>The test that fails without the bound: <c>ClassTests.Method</c>. Null: there is none.</summary>
+    /// <summary>The test that verifies the limit, as <c>ClassTests.Method</c>, or null if there is none.</summary>
     public string? Test { get; init; }
 }

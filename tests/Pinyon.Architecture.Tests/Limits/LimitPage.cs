@@ -12,9 +12,12 @@ internal static class LimitPage
 
         <!-- Generated from tests/Pinyon.Architecture.Tests/Limits/LimitTable.cs by a test; change it there. -->
 
-        What clients, members and strangers can hold of a node, how much of it and how long. The numbers are those of
-        the code. [Settings](configuration.md) are shown with their defaults, counters by their place in the answer to
-        `/statz`.
+        This page lists each resource that a client or another node can consume, with its limit and its timeout. These
+        limits implement the [bounded-memory guarantee](../guarantees.md#bounded-memory).
+
+        The values are generated from the code. [Settings](configuration.md) are shown with their defaults in
+        parentheses. Counters are given as JSON paths in the response of `/statz`. The last column names the test that
+        verifies the limit.
 
         """;
 
@@ -23,7 +26,8 @@ internal static class LimitPage
         var page = new StringBuilder(Head);
         foreach ((string section, Limit[] limits) in LimitTable.All)
         {
-            page.Append($"\n## {section}\n\n| what | at most | how long | when there is no more | shown by | test |\n");
+            page.Append($"\n## {section}\n\n");
+            page.Append("| Resource | Limit | Timeout or lifetime | When a limit is reached | Counters | Test |\n");
             page.Append("|---|---|---|---|---|---|\n");
             foreach (Limit limit in limits)
             {

@@ -2,13 +2,13 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>The page of limits says what the code does.</summary>
+/// <summary>Verifies that the limits page is current, and that the tests and counters that it names exist.</summary>
 public sealed class LimitPageTests
 {
     private static IEnumerable<Limit> All => LimitTable.All.SelectMany(section => section.Limits);
 
     [Fact]
-    public void LimitPage_Committed_IsWhatTheTableSays()
+    public void LimitPage_Committed_MatchesTheTable()
     {
         string path = Path.Combine(SourceTree.Current.Root, LimitPage.Path);
         string made = LimitPage.Write();
@@ -16,7 +16,7 @@ public sealed class LimitPageTests
 
         string committed = File.Exists(path) ? File.ReadAllText(path) : "";
 
-        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to write the page anew");
+        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to regenerate the page");
     }
 
     [Fact]
@@ -25,7 +25,7 @@ public sealed class LimitPageTests
         HashSet<string> tests = [.. SourceTree.Current.CSharp.Where(file => file.IsUnder("tests")).SelectMany(TestsOf)];
 
         All.Where(limit => limit.Test is not null && !tests.Contains(limit.Test))
-            .Select(limit => $"{limit.Resource}: {limit.Test} is no test")
+            .Select(limit => $"{limit.Resource}: {limit.Test} is not a test")
             .ShouldBeNone();
     }
 
@@ -43,18 +43,18 @@ public sealed class LimitPageTests
     [InlineData("groups.*.store.evicted", true)]
     [InlineData("clients.conections", false)]
     [InlineData("clients", false)]
-    public void IsShown_OfAPath_IsWhetherANumberIsThere(string path, bool isShown) =>
+    public void IsShown_JsonPath_ReturnsWhetherItIsANumber(string path, bool isShown) =>
         LimitValues.IsShown(path).ShouldBe(isShown);
 
     [Theory]
     [InlineData("{PeerServer.MostStreams}")]
     [InlineData("{PeerSerfer.MaxCalls}")]
     [InlineData("{--max-conections}")]
-    public void Fill_NameOfNothing_Throws(string text) =>
+    public void Fill_UnknownName_Throws(string text) =>
         Should.Throw<InvalidOperationException>(() => LimitValues.Fill(text));
 
     [Fact]
-    public void TestsOf_AClass_AreItsMethodsWithTheAttribute() =>
+    public void TestsOf_Class_ReturnsItsFactsAndTheories() =>
         TestsOf(new SourceFile("A.cs", "class A { [Fact] void B() {} [Theory, X] void C() {} void D() {} }"))
             .ShouldBe(["A.B", "A.C"]);
 

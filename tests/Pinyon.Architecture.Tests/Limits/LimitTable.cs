@@ -1,82 +1,80 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>Every resource that clients, strangers and members can hold, for docs/operations/limits.md.</summary>
+/// <summary>The sections and rows of docs/operations/limits.md, which lists every limited resource.</summary>
 internal static class LimitTable
 {
     public static readonly (string Section, Limit[] Limits)[] All =
     [
-        ("Clients over HTTP", ClientRows.Clients),
-        ("The port of members", PeerPort),
-        ("Requests between members", Lanes),
+        ("HTTP clients", ClientRows.Clients),
+        ("The peer port", PeerPort),
+        ("Requests between members", PeerRequests),
         ("Gossip", Gossip),
         ("Large messages and values", LargeMessages),
         ("HybridCache", HybridRows.All),
         ("Loads", ClientRows.Loads),
         ("The distributed cache and FusionCache", StoreRows.All),
-        ("What a node keeps for others", Kept),
+        ("Entries, replication and migration", StoredData),
     ];
 
     private static Limit[] PeerPort =>
     [
         new()
         {
-            Resource = "Connections that have not shown yet what they are",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
-                + "files allowed",
+            Resource = "Pending connections, which have not completed their handshake",
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
+                + "if that is lower",
             Time = "{PeerListener.HandshakeTimeout}",
-            WhenFull = "The oldest is closed; a member shows it at once",
+            WhenFull = "The oldest pending connection is closed",
             Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
         {
-            Resource = "Lanes, each with a thread and a stack of {ConnectionThread.StackBytes:bytes}",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
-                + "files allowed; "
-                + "1/8 of them for strangers",
-            Time = "{ServerConnection.HandshakeTimeout} for the hello",
-            WhenFull = "The oldest is closed, a stranger's before a member's",
+            Resource = "Peer connections, each with a thread that has a {ConnectionThread.StackBytes:bytes} stack",
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
+                + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
+            Time = "{ServerConnection.HandshakeTimeout} to send the hello message",
+            WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
         {
-            Resource = "Connections for large messages",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open "
-                + "files allowed; "
-                + "1/8 of them for strangers",
-            WhenFull = "The oldest is closed, a stranger's before a member's",
+            Resource = "Bulk connections, which carry large messages",
+            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
+                + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
+            WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],
             Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
         },
         new()
         {
-            Resource = "Calls on one of them",
+            Resource = "Calls on one bulk connection",
             Bound = "{BulkCallLimiter.MaxCallsPerConnection}",
-            Time = "{BulkCallTimeouts.ProgressTimeout} until it sends something, {BulkService.MaxCallTimeout} in all",
-            WhenFull = "The member waits with the next call",
+            Time = "{BulkCallTimeouts.ProgressTimeout} until the first byte, {BulkService.MaxCallTimeout} in total",
+            WhenFull = "The sender waits before it starts another call",
             Test = "BulkServiceTests.Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline",
         },
         new()
         {
-            Resource = "Calls on all of them",
-            Bound = "{PeerServer.MaxCalls}",
-            WhenFull = "A connection with its equal part of them waits with the next call",
+            Resource = "Calls on all bulk connections",
+            Bound = "{PeerServer.MaxCalls}; this is a soft limit, because later connections still get their fair share",
+            WhenFull = "A connection that already uses its fair share waits before it starts another call",
             Test = "HostileKindsTests.Connections_OfEachKind_HarmNobodyAndLeaveNothing",
         },
         new()
         {
-            Resource = "Calls on one of them that are cancelled before anything of their message came",
-            Bound = "{RapidResetGuard.MaxExcessResets} more than are carried out",
+            Resource = "Calls on one bulk connection that are cancelled before any message data arrives",
+            Bound = "{RapidResetGuard.MaxExcessResets} more than the number of executed calls",
             WhenFull = "The connection is closed",
             Shown = ["node.peerPort.closed"],
             Test = "HostileKindsTests.Member_ThatCancelsItsCallsAtOnce_LosesItsConnection",
         },
         new()
         {
-            Resource = "Bytes on one of them that are not read yet",
-            Bound = "{BulkClient.ConnectionWindow:bytes}, {BulkClient.StreamWindow:bytes} of a call",
-            WhenFull = "The member waits with the rest",
+            Resource = "Unread bytes on one bulk connection",
+            Bound = "{BulkClient.ConnectionWindow:bytes} in total, {BulkClient.StreamWindow:bytes} for each call",
+            WhenFull = "HTTP/2 flow control pauses the sender",
             Test = "BulkClientTests.Ask_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd",
         },
     ];
@@ -85,133 +83,134 @@ internal static class LimitTable
     [
         new()
         {
-            Resource = "A message",
+            Resource = "Size of a gossip message",
             Bound = "{GossipCodec.MaxLength:bytes}",
-            WhenFull = "It is dropped",
+            WhenFull = "The message is dropped",
             Shown = ["node.gossip.dropped"],
             Test = "GossipCodecTests.Read_DamagedBytes_ThrowsNothing",
         },
         new()
         {
-            Resource = "Members that are known, dead ones included",
+            Resource = "Members in the gossip member table, including dead members",
             Bound = "{MemberTable.MaxMembers}",
-            Time = "{GossipParameters.DeadMemberRetention:ms} for those that died or left",
-            WhenFull = "New ones are not heard of",
+            Time = "{GossipParameters.DeadMemberRetention:ms} for a member that died or left",
+            WhenFull = "New members are ignored",
             Test = "GossipLimitsTests.Receive_MoreMembersThanThereMayBe_KeepsTheFirst",
         },
         new()
         {
-            Resource = "Outdated rumors that wait to be passed on",
+            Resource = "Outdated rumors in the gossip send queue",
             Bound = "{MemberTable.MaxMembers}",
-            WhenFull = "They are dropped",
+            WhenFull = "The outdated rumors are dropped",
             Test = "GossipLimitsTests.Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp",
         },
         new()
         {
-            Resource = "Virtual nodes of the ring, 8 bytes each",
+            Resource = "Virtual nodes on the hash ring, at 8 bytes each",
             Bound = "{SlotTable.MaxVirtualNodes}",
-            WhenFull = "Each member gets fewer",
+            WhenFull = "Each member gets fewer virtual nodes",
             Test = "SlotTableTests.Table_OfManyHeavyMembers_TakesBoundedMemory",
         },
         new()
         {
-            Resource = "What is known of a member",
-            Bound = "{Member.MaxNameLength} characters of its name and of its zone, "
-                + "{GossipCodec.MaxClientEndpointsLength} of the names and addresses of its client endpoints, "
-                + "which are {GossipCodec.MaxClientEndpoints} at most",
-            WhenFull = "The message is dropped",
+            Resource = "Metadata of one member",
+            Bound = "{Member.MaxNameLength} characters each for its name and zone; {GossipCodec.MaxClientEndpoints} "
+                + "client endpoints, with {GossipCodec.MaxClientEndpointsLength} characters for their names and "
+                + "addresses",
+            WhenFull = "The gossip message is dropped",
             Shown = ["node.gossip.dropped"],
             Test = "GossipLimitsTests.Read_RumorWithMoreTextThanAMemberHas_IsDamaged",
         },
         new()
         {
-            Resource = "Pings for other members that wait for an answer",
+            Resource = "Pending indirect pings that this node sends for other members",
             Bound = "{FailureDetector.MaxRelays}",
             Time = "{FailureDetector.NackTimeout:ms}",
-            WhenFull = "The next one is not sent",
+            WhenFull = "Further indirect pings are not sent",
             Test = "GossipLimitsTests.Receive_MorePingRequestsThanCanWait_LeavesOutTheRest",
         },
         new()
         {
-            Resource = "Messages by a lane of their own, to whatever address others name",
-            Bound = "{GossipClient.MaxConcurrentSends}; {GossipClient.MaxSendsToUnknownMembers} "
-                + "to nodes that are no members",
+            Resource = "Temporary connections for gossip messages, to addresses that other nodes can choose",
+            Bound = "{GossipClient.MaxConcurrentSends}, of which {GossipClient.MaxSendsToUnknownMembers} may go to "
+                + "unknown members",
             Time = "{GossipClient.SendTimeout}",
-            WhenFull = "The next one is not sent",
+            WhenFull = "Further messages that need a temporary connection are not sent",
             Test = "GossipOverThePortTests.Send_ToMoreThanMayBeAtOnce_LeavesOutStrangersFirst",
         },
     ];
 
-    private static Limit[] Lanes =>
+    private static Limit[] PeerRequests =>
     [
         new()
         {
-            Resource = "A frame of a lane",
+            Resource = "Size of a frame on a peer connection",
             Bound = "{FrameHeader.MaxFrameSize:bytes}",
-            WhenFull = "The lane is closed",
+            WhenFull = "The connection is closed",
             Shown = ["node.peerPort.closed"],
             Test = "LaneInputTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
         },
         new()
         {
-            Resource = "Requests of a lane that wait at the owner",
-            Bound = "{PeerRequestLimiter.MaxLoads} loads, {PeerRequestLimiter.MaxUrgent} revocations and the like, "
-                + "{PeerRequestLimiter.MaxOthers} others",
+            Resource = "Requests from one peer connection that are waiting at the owner",
+            Bound = "{PeerRequestLimiter.MaxLoads} loads, {PeerRequestLimiter.MaxUrgent} urgent requests such as "
+                + "invalidations, and {PeerRequestLimiter.MaxOthers} other requests",
             Time = "The request's deadline",
-            WhenFull = "The next one of its kind fails as busy",
+            WhenFull = "Further requests of the same kind fail as busy",
             Shown = ["node.peerPort.refused"],
             Test = "LanePlacesTests.Loads_InAllTheirPlaces_RefuseTheNextLoadAndNoRevocation",
         },
         new()
         {
-            Resource = "Loads that go on after the member that asked for them has cancelled",
+            Resource = "Loads that continue after the requesting member has cancelled them",
             Bound = "{PeerReadHandler.MaxDelayedCancellations} keys",
             Time = "{PeerReadHandler.CancelDelay}",
-            WhenFull = "The next one is cancelled at once",
+            WhenFull = "Further loads are cancelled immediately",
             Shown = ["groups.*.localLoadErrors"],
             Test = "LoadsDuringLossTests.Loads_ThatAMemberCancels_GoOnOnlyUpToALimit",
         },
         new()
         {
-            Resource = "Replies that the other side of a lane does not read",
-            Bound = "{ServerConnection.MaxUnreadBytes:bytes}, and as much again of short ones",
+            Resource = "Unread replies on one peer connection",
+            Bound = "{ServerConnection.MaxUnreadBytes:bytes}, plus the same amount of very small replies",
             Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",
-            WhenFull = "Longer ones are parked; then the lane is closed",
+            WhenFull = "Larger replies are deferred; when the small replies also reach the limit, the connection is "
+                + "closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
         },
         new()
         {
-            Resource = "Frames that came in part, and replies not read, of all lanes together",
+            Resource = "Partial frames and unread replies on all peer connections",
             Bound = "{ConnectionMemoryLimiter.MaxBytes:bytes}",
-            WhenFull = "The lane that has most of it is closed",
+            WhenFull = "The connection that holds the most memory is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "LanePlacesTests.Clients_WithFramesThatComeInPart_LoseThoseThatHoldMost",
         },
         new()
         {
-            Resource = "Parked replies: too long for a lane, and not fetched yet",
+            Resource = "Deferred replies, which wait to be fetched over a bulk connection",
             Bound = "{DeferredReplyStore.MaxCount}",
             Time = "{DeferredReplyStore.FetchTimeout}",
-            WhenFull = "The lane that has most of them loses its oldest one, or its next one",
+            WhenFull = "The connection with the most deferred replies loses its oldest reply or its new reply",
             Shown = ["node.peerPort.deferredReplies"],
             Test = "ParkedRepliesTests.Park_WithoutAPlace_TakesItFromTheLaneThatHasMost",
         },
         new()
         {
-            Resource = "Calls to one member that are not answered yet",
+            Resource = "Requests to one member that are waiting for a reply",
             Bound = "{PendingRequests.MaxCount}",
             Time = "{--request-timeout}",
-            WhenFull = "The next one fails as busy",
+            WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
             Test = "LaneCallsTests.Open_WhenAllPlacesAreTaken_IsRefusedUntilOneIsFree",
         },
         new()
         {
-            Resource = "Requests that a member does not read",
+            Resource = "Requests queued for a member that is not reading them",
             Bound = "{ClientConnection.MaxQueuedBytes:bytes}",
             Time = "{--request-timeout}",
-            WhenFull = "The next one fails as busy",
+            WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
             Test = "PeerLaneFaultTests.Ask_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows",
         },
@@ -221,7 +220,7 @@ internal static class LimitTable
     [
         new()
         {
-            Resource = "A message between members",
+            Resource = "Size of a message between members",
             Bound = "{PeeringOptions.MaxMessageBytes:bytes}",
             Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
@@ -230,10 +229,12 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Messages above {MessageBudget.MaxUncountedBytes:bytes} in memory",
-            Bound = "{--max-in-flight}, a quarter each for requests and replies, sent and taken",
-            Time = "The request's deadline, or {MessageBudget.StallTimeout} without progress while others wait",
-            WhenFull = "The next one waits for its turn, and fails with 503 at its deadline",
+            Resource = "Memory for messages larger than {MessageBudget.MaxUncountedBytes:bytes} (the message budget)",
+            Bound = "{--max-in-flight}, divided equally among requests sent, requests received, replies sent and "
+                + "replies received",
+            Time = "The request's deadline, or {MessageBudget.StallTimeout} without progress while other messages are "
+                + "waiting",
+            WhenFull = "Further messages wait in a queue and fail with 503 at their deadline",
             Shown =
             [
                 "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.refused",
@@ -242,110 +243,111 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Long values of other members that callers of `GetAsync` get whole",
-            Bound = "A quarter of {--max-in-flight}; what a caller has is the application's",
+            Resource = "Memory for reassembling large values from other members for callers of `GetAsync`",
+            Bound = "A quarter of {--max-in-flight}; a value no longer counts once it has been returned to the caller",
             Time = "{--request-timeout}",
-            WhenFull = "The next one waits for its turn, and fails as busy at its deadline",
+            WhenFull = "Further reads wait in a queue and fail as busy at their deadline",
             Shown = ["groups.*.peerErrors"],
             Test = "LongValueTests.Get_LongValueOfAnotherMember_CountsUntilItsCallerHasIt",
         },
         new()
         {
-            Resource = "Long values that others read where they lie",
+            Resource = "Large values that are pinned in the store while they are being read",
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
-            Time = "Until the reader has them, with its own time limit",
-            WhenFull = "The oldest one is no longer kept for its reader, who loses the rest if it is replaced",
+            Time = "Until the read completes or times out",
+            WhenFull = "The oldest value is unpinned, and its read fails if the value is then replaced",
             Test = "LongValueTests.Open_AsMuchIsBeingReadAsMayBe_WaitsForNobody",
         },
         new()
         {
-            Resource = "Long values that are being received",
+            Resource = "Large values that are being received",
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
-            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; "
-                + "while others wait {LargeValueWriter.RateGracePeriod}, "
-                + "and 1 s for each {LargeValueWriter.MinBytesPerSecond:bytes} that has come",
-            WhenFull = "The next write waits for its turn, and fails with 503 at its deadline",
+            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; while "
+                + "other writes are waiting, {LargeValueWriter.RateGracePeriod} plus 1 s for each "
+                + "{LargeValueWriter.MinBytesPerSecond:bytes} received",
+            WhenFull = "Further writes wait in a queue and fail with 503 at their deadline",
             Test = "LongValueTests.Set_WhileASlowOneHasTheRoom_TakesItFromThatOne",
         },
     ];
 
-    private static Limit[] Kept =>
+    private static Limit[] StoredData =>
     [
         new()
         {
-            Resource = "Entries",
-            Bound = "`--memory`, divided among the groups by their `share`",
-            Time = "Their time to live",
-            WhenFull = "Others are evicted",
+            Resource = "Cache entries",
+            Bound = "`--memory`, divided among the groups according to their `share`",
+            Time = "The entry's time to live",
+            WhenFull = "Other entries are evicted",
             Shown = ["groups.*.store.bytes", "groups.*.store.evicted"],
             Test = "BudgetKit.Write_MoreThanFits_EvictsUntilItFits",
         },
         new()
         {
-            Resource = "Copies of hot entries of other members",
+            Resource = "Near-cache entries",
             Bound = "1/{NearCacheCoordinator.CacheMemoryDivisor} of the group's memory",
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
-            WhenFull = "Others are evicted",
+            WhenFull = "Other near-cache entries are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
             Test = "CopyCacheTests.Keep_OfMoreThanFits_StaysWithinTheMemory",
         },
         new()
         {
-            Resource = "The list of members with copies of this node's entries",
+            Resource = "The table that tracks which members have this node's entries in their near caches",
             Bound = "1/{NearCacheCoordinator.TableMemoryDivisor} of the group's memory",
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
-            WhenFull = "No copy is granted",
+            WhenFull = "Other members may not add this node's entries to their near caches",
             Shown = ["groups.*.nearCache.granted"],
             Test = "CopyTableTests.Grant_WhenTheTableIsFull_IsRefusedUntilRecordsAreOver",
         },
         new()
         {
-            Resource = "Loaded entries on their way to a replica",
-            Bound = "{ReplicationQueue.MaxQueuedKeys} keys, {ReplicationQueue.MaxQueuedBytes:bytes} of them",
-            WhenFull = "The next ones count as missed",
+            Resource = "Loaded entries that are queued for a replica",
+            Bound = "{ReplicationQueue.MaxQueuedKeys} keys, with a total key size of "
+                + "{ReplicationQueue.MaxQueuedBytes:bytes}",
+            WhenFull = "Further entries are recorded as missed by the replica",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicaQueueTests.Add_BeyondItsBound_CountsAsMissed",
         },
         new()
         {
-            Resource = "Writes that a replica has missed, or an owner while others stood in",
-            Bound = "{HintQueue.MaxQueuedKeys} keys, {HintQueue.MaxQueuedBytes:bytes} of them",
-            Time = "Until the replica has them, or has left the cluster",
-            WhenFull = "That member is brought all entries of these slots",
+            Resource = "Hints: writes that an unreachable replica or owner has missed",
+            Bound = "{HintQueue.MaxQueuedKeys} keys, with a total key size of {HintQueue.MaxQueuedBytes:bytes}",
+            Time = "Until the member has received the writes or has left the cluster",
+            WhenFull = "The member receives a full resync of the affected slots",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicaBacklogTests.Add_OfLongKeys_IsBoundedByTheirBytes",
         },
         new()
         {
-            Resource = "Entries of a handoff that a member has not answered",
-            Bound = "{SendWindow.WindowBytes:bytes} for each group, "
-                + "{SendWindow.WindowBytesWhileLeaving:bytes} in a leave",
-            Time = "{ReplicationSender.BackgroundTimeout} for a call",
-            WhenFull = "The pass waits",
+            Resource = "Entries of a slot migration that the target has not acknowledged",
+            Bound = "{SendWindow.WindowBytes:bytes} for each group, or {SendWindow.WindowBytesWhileLeaving:bytes} "
+                + "while this node is leaving",
+            Time = "{ReplicationSender.BackgroundTimeout} for each call",
+            WhenFull = "The migration pauses",
             Shown = ["node.migration.bytes"],
             Test = "HandoffPaceTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
         },
         new()
         {
-            Resource = "Members whose absence is remembered",
+            Resource = "Records of member outages, which prevent data resurrection",
             Bound = "{ResurrectionGuard.MaxTrackedOutages}",
-            Time = "Until {ResurrectionGuard.ReportWindow:ms} after their return",
-            WhenFull = "The one that has been gone longest is forgotten, and keeps its entries if it returns",
+            Time = "Until {ResurrectionGuard.ReportWindow:ms} after the member returns",
+            WhenFull = "The oldest outage is forgotten, so that member retains its old entries if it returns",
             Test = "LongAbsenceTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
         },
         new()
         {
-            Resource = "Connections to members that have left and still have slots",
-            Bound = "Those of one link for each such member",
-            Time = "Until it has given its slots away, or cannot be reached",
-            WhenFull = "Those from an earlier time as a member are closed after `--request-timeout`",
+            Resource = "Connections to members that have left but still serve slots",
+            Bound = "One set of connections for each such member",
+            Time = "Until the member has migrated its slots or becomes unreachable",
+            WhenFull = "Connections from an earlier membership of the same node are closed after `--request-timeout`",
             Test = "ViewPublisherTests.Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink",
         },
         new()
         {
-            Resource = "A page of a scan",
+            Resource = "One page of a key scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} keys, {LocalKeyScanner.MaxPageKeyBytes:bytes}",
-            WhenFull = "The rest comes with the next page",
+            WhenFull = "The remaining keys are returned in the next page",
             Test = "ScanTests.Scan_OfLongKeys_EndsItsPageByBytes",
         },
     ];

@@ -4,12 +4,12 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>Puts the values of the code in place of their names.</summary>
+/// <summary>Replaces the placeholders in the texts of the limits page with values from the code.</summary>
 /// <remarks>
 /// <code>
-///   {PeerServer.MaxCalls}        a constant, a static field, or the default of an option
-///   {FrameHeader.MaxMessageLength:bytes}  a number of bytes; :ms a number of milliseconds
-///   {--max-body}                 a setting and its default
+///   {PeerServer.MaxCalls}             a constant, a static field, or the default value of an option
+///   {FrameHeader.MaxFrameSize:bytes}  a number formatted as a size; :ms formats milliseconds as a duration
+///   {--max-body}                      a flag, followed by its default value
 /// </code>
 /// </remarks>
 internal static partial class LimitValues
@@ -22,16 +22,17 @@ internal static partial class LimitValues
         .SelectMany(project => Assembly.Load(project.Assembly).GetTypes())
         .ToLookup(type => type.Name, StringComparer.Ordinal));
 
-    /// <exception cref="InvalidOperationException">A name means nothing.</exception>
-    public static string Fill(string text) => Placeholder().Replace(text, place =>
+    /// <summary>Returns <paramref name="text"/> with each placeholder replaced by its value.</summary>
+    /// <exception cref="InvalidOperationException">A placeholder names an unknown type, member or flag.</exception>
+    public static string Fill(string text) => Placeholder().Replace(text, match =>
     {
-        string name = place.Groups["name"].Value;
+        string name = match.Groups["name"].Value;
         return name.StartsWith("--", StringComparison.Ordinal)
             ? $"`{name}` ({DefaultOf(name)})"
-            : Format(ValueOf(name), place.Groups["unit"].Value);
+            : Format(ValueOf(name), match.Groups["unit"].Value);
     });
 
-    /// <summary>Whether <c>/statz</c> shows a number at a path such as <c>clients.connections</c>.</summary>
+    /// <summary>Returns whether <c>/statz</c> has a number at a JSON path such as <c>clients.connections</c>.</summary>
     public static bool IsShown(string path)
     {
         Type? type = Types.Value["StatisticsReport"].Single();
@@ -62,7 +63,7 @@ internal static partial class LimitValues
     {
         var settings = (IEnumerable<object>)Types.Value["Settings"].Single().GetProperty("All", Any)!.GetValue(null)!;
         return settings.Where(setting => Read(setting, "Flag") == flag).Select(setting => Read(setting, "Default"))
-            .SingleOrDefault() ?? throw new InvalidOperationException($"{flag} is no setting with a default.");
+            .SingleOrDefault() ?? throw new InvalidOperationException($"{flag} is not a setting with a default.");
     }
 
     private static string? Read(object setting, string property) =>

@@ -7,35 +7,38 @@ internal static class StoreRows
     [
         new()
         {
-            Resource = "Backplane messages of other members that subscribers are handling",
-            Bound = "{PubSubService.MaxConcurrentMessages}, of {PubSubService.MaxMessageBytes:bytes} each",
-            Time = "Until the subscriber returns; FusionCache makes one request for it at most",
-            WhenFull = "The publisher receives `busy` and retries later",
+            Resource = "Backplane messages from other members that subscribers are handling",
+            Bound = "{PubSubService.MaxConcurrentMessages} messages of up to {PubSubService.MaxMessageBytes:bytes} "
+                + "each",
+            Time = "Until the subscriber returns; FusionCache makes at most one request for each message",
+            WhenFull = "The publisher receives `Busy` and retries later",
             Test = "ChannelsTests.Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone",
         },
         new()
         {
-            Resource = "Notifications of sets that a member has missed",
-            Bound = "{NotificationRetryQueue.MaxBytes:bytes} for each cache, the latest one of a key",
-            Time = "Until all members answer; tried every {NotificationRetryQueue.RetryInterval}",
-            WhenFull = "Further ones are not repeated, and that member's old values stay until they expire",
+            Resource = "Backplane notifications of writes that a member has missed",
+            Bound = "{NotificationRetryQueue.MaxBytes:bytes} for each cache; only the latest notification for a key "
+                + "is retained",
+            Time = "Until all members have replied; retried every {NotificationRetryQueue.RetryInterval}",
+            WhenFull = "Further notifications are not retried, so the member that missed them serves old values until "
+                + "they expire",
             Test = "UnconfirmedSetsTests.Sets_BeyondTheLimit_AreNotKept",
         },
         new()
         {
-            Resource = "Locks of FusionCache",
-            Bound = "One entry each, in the memory of their group",
-            Time = "{ClusterLock.LockTimeToLive} without a renewal; by default "
-                + "{PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime} in all",
-            WhenFull = "A lock may be evicted, and its factory then runs twice",
+            Resource = "FusionCache distributed locks",
+            Bound = "One cache entry for each lock, within the group's memory",
+            Time = "{ClusterLock.LockTimeToLive} without a renewal, and by default "
+                + "{PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime} in total",
+            WhenFull = "A lock can be evicted, in which case its factory can run twice",
             Test = "ClusterLockerTests.Lock_ThatIsNeverReleased_IsRenewedUntilItsLimit",
         },
         new()
         {
-            Resource = "Pool threads that are added for blocked callers of synchronous methods",
-            Bound = "{SpareThread.MaxSpareThreads}, within the pool's maximum",
-            Time = "The time limit of the call, and {BlockingCall.TimeoutMargin}",
-            WhenFull = "The pool grows at its own pace",
+            Resource = "Thread pool threads that are added for callers blocked in synchronous methods",
+            Bound = "{SpareThread.MaxSpareThreads}, within the thread pool's maximum",
+            Time = "The call's timeout plus {BlockingCall.TimeoutMargin}",
+            WhenFull = "The thread pool grows at its normal rate",
             Test = "StarvedPoolTests.SpareThreads_MoreThanTheLimit_RaiseTheMinimumNoFurther",
         },
     ];

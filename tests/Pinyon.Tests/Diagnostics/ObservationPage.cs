@@ -26,7 +26,7 @@ internal static class ObservationPage
         | `pinyon.group` | measurements of a group | The group's name, or `unknown` if this node has no such group. |
         | `pinyon.member` | `pinyon.peer.call.duration` | The name of the member that was called. |
         | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
-        | `pinyon.result` | durations | The outcome, such as `found`, `not_found`, `stored` or `owner_unreachable`. |
+        | `pinyon.result` | durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
         | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
 
