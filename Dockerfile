@@ -1,28 +1,30 @@
-# The image of a node: the native executable, libc, OpenSSL and SQLite; no shell. See docs/guide/deploy.md.
-# The context is the root of the repository. The image is for the processor of the SDK image: x86-64 or arm64.
+# The container image of a node: the native executable, libc, OpenSSL and SQLite, without a shell.
+# Build it from the repository root. The image has the CPU architecture of the SDK image (x86-64 or arm64).
+# See docs/guide/deploy.md.
 
-# An Ubuntu, which has .NET among its packages; or any Debian with the .NET 10 SDK, a C compiler and zlib's headers.
+# The build image: either Ubuntu, whose packages include .NET, or a Debian image that already has the .NET 10 SDK,
+# a C compiler and the zlib headers.
 ARG SDK_IMAGE=ubuntu:24.04
 
 FROM ${SDK_IMAGE} AS build
 ARG DEBIAN_FRONTEND=noninteractive
 RUN command -v dotnet || { apt-get update && apt-get install --yes --no-install-recommends \
     dotnet-sdk-10.0 dotnet-sdk-aot-10.0 ca-certificates gcc libc6-dev libbrotli-dev libssl-dev zlib1g-dev; }
-# false leaves the SQL drivers out.
+# Set to false to build without the SQL drivers.
 ARG PINYON_SQL=true
 RUN [ "${PINYON_SQL}" = false ] || dpkg-query --status libsqlite3-0 >/dev/null 2>&1 \
     || { apt-get update && apt-get install --yes --no-install-recommends libsqlite3-0; }
 WORKDIR /source
 COPY . .
-# No analyzers: a newer SDK has new rules, which must not keep an image from being built.
-# No event sources: their socket has no place in a read-only root.
+# Analyzers are off so that new rules in a newer SDK cannot break the image build.
+# EventSource support is off because its diagnostics socket cannot be created on a read-only root file system.
 RUN ./build.sh native -p:PinyonSql=${PINYON_SQL} -p:RunAnalyzers=false -p:EventSourceSupport=false \
     && deploy/image-files.sh artifacts/native/pinyon-server /image \
     && rm -r artifacts
 
 FROM scratch
 COPY --from=build /image/system/ /
-# A new volume at /var/lib/pinyon gets the owner of this directory.
+# A new volume mounted at /var/lib/pinyon inherits the owner of this directory.
 COPY --from=build --chown=65532:65532 /image/state/ /var/lib/
 COPY --from=build /image/program/ /usr/local/bin/
 USER 65532:65532

@@ -1,4 +1,5 @@
-# For `docker-compose up`: the profile dns of deploy/compose.yaml. The settings are in deploy/node.yaml.
+# A three-node cluster for `docker-compose up`, equivalent to the "dns" profile of deploy/compose.yaml.
+# The node settings are in deploy/node.yaml.
 x-node: &node
   extends: {file: deploy/node.yaml, service: node}
   environment: {PINYON__DNS: "members:7946"}

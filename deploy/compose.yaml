@@ -1,5 +1,6 @@
-# Three nodes with HTTP on 9527..9529; see docs/guide/deploy.md. The profile says how they find each other: dns (the
-# default, by the file .env), gossip or etcd. One profile runs at a time. The settings are in node.yaml.
+# A three-node cluster that serves HTTP on ports 9527 to 9529. The profile selects the membership provider: "dns" (the
+# default, set in .env), "gossip" or "etcd". Run only one profile at a time. The node settings are in node.yaml.
+# See docs/guide/deploy.md.
 x-build: &build {context: .., dockerfile: deploy/Containerfile}
 
 x-dns: &dns
@@ -62,7 +63,7 @@ services:
     hostname: node3
     ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000"]
 
-  # It keeps nothing: members fill an etcd again that has lost its data.
+  # etcd needs no persistent storage, because the members register again if etcd loses its data.
   etcd:
     profiles: [etcd]
     image: pinyon-etcd

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# image-files.sh PROGRAM DIRECTORY: collects the files of the image from the Debian or Ubuntu that built the program.
+# Usage: image-files.sh PROGRAM DIRECTORY
+# Copies PROGRAM and the system files that it needs into DIRECTORY, from which the container image is assembled.
+# Run this script on the Debian or Ubuntu system that built PROGRAM.
 set -euo pipefail
 readonly program=$1 image=$2 system=$2/system
 
-# The paths of the libraries that these files are linked with, the loader among them.
+# Prints the paths of the shared libraries that the given files link to, including the dynamic loader.
 libraries_of() {
     ldd "$@" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u
 }
@@ -12,7 +14,7 @@ install -D -t "$image/program" "$program"
 install -d "$image/state/pinyon" "$system/var/lib/dpkg/status.d"
 install -D -m 644 LICENSE "$system/usr/share/doc/pinyon/copyright"
 
-# The program loads these when it first needs them, so ldd does not name them.
+# The program loads OpenSSL and SQLite on demand, so ldd does not list them.
 directory=$(dirname "$(libraries_of "$program" | grep /libc.so)")
 loaded=("$directory/libssl.so.3")
 packages=(libc6 libssl3 libssl3t64 ca-certificates)
@@ -31,7 +33,7 @@ install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$system/etc/ssl/certs/ca-c
 install -d "$system/usr/lib/ssl"
 ln -s /etc/ssl/certs/ca-certificates.crt "$system/usr/lib/ssl/cert.pem"
 
-# Licences, and the versions that scanners for vulnerabilities look for.
+# Copy the licenses, and the package versions that vulnerability scanners read.
 install -m 644 /etc/os-release "$system/etc/os-release"
 for package in "${packages[@]}"; do
     if [[ -e /usr/share/doc/$package/copyright ]]; then

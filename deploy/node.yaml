@@ -1,4 +1,4 @@
-# What every node of compose.yaml is, however it finds the others.
+# The service definition that all nodes in compose.yaml share, regardless of their membership provider.
 services:
   node:
     image: pinyon
@@ -8,9 +8,10 @@ services:
       PINYON__PEER_SECRET_FILE: /var/lib/pinyon/secret
       PINYON__GENERATE_SECRET: "on"
       PINYON__MEMORY_BYTES: 256MB
-      # Every entry is on two nodes, so one that is killed takes nothing with it.
+      # Each entry is stored on two nodes, so that it survives the loss of one node.
       PINYON__GROUPS: default;replicas=1
-    # The engine's name server may start after the first container: a lost question would cost it 5 s.
+    # The container engine's DNS server can start after the first container. With the default timeout, a lost query
+    # would delay the node's startup by 5 s.
     dns_opt: ["timeout:1"]
     volumes:
       - secret:/var/lib/pinyon
@@ -20,11 +21,11 @@ services:
       timeout: 4s
       start_period: 10s
     restart: on-failure
-    # --migration-timeout and --drain-timeout, and 5 s more.
+    # The sum of --migration-timeout and --drain-timeout, plus 5 s.
     stop_grace_period: 40s
-    # PINYON__MEMORY_BYTES, 128 MB for the process, and room for large requests and messages.
+    # The cache memory, plus 128 MB for the process, plus headroom for large requests and messages.
     mem_limit: 768m
-    # Up to 1,000 lanes have a thread each, and so do loads that block.
+    # Each of up to 1,000 peer connections uses a thread, and so does each blocking load.
     pids_limit: 2048
     read_only: true
     cap_drop: [ALL]

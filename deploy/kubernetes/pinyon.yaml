@@ -1,4 +1,4 @@
-# What the chart deploy/helm/pinyon installs by default, for clusters without Helm; a test keeps the two equal.
+# The default output of the chart deploy/helm/pinyon, for clusters without Helm. A test checks that the two match.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -11,7 +11,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
 ---
-# For clients: any node that is ready.
+# The Service for clients, which routes to any node that is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,7 +22,7 @@ spec:
   ports:
     - {name: http, port: 8000, targetPort: http}
 ---
-# For members: all pods, also those that are starting, since a node is ready only when it has looked for the others.
+# The headless Service for member discovery. It includes unready pods, because a node must join before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,7 +35,7 @@ spec:
   ports:
     - {name: peers, port: 7946, targetPort: peers}
 ---
-# A StatefulSet, because slots follow the names of nodes, which are the host names of their pods.
+# Slots are assigned by node name, which is the pod's host name. A StatefulSet keeps those names stable.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -92,7 +92,7 @@ spec:
             httpGet: {path: /healthz/live, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
-          # The pod leaves the Service during this hook, and the cluster at the SIGTERM that follows it.
+          # Kubernetes removes the pod from the Service during this hook. The node leaves the cluster on SIGTERM.
           lifecycle:
             preStop:
               sleep: {seconds: 5}

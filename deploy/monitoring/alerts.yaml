@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/operations/failures.md says what clients see in each case.
+# Prometheus alert rules. docs/operations/failures.md describes the underlying failures and how to recover.
 groups:
   - name: pinyon
     rules:
@@ -42,7 +42,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the loads of {{ $labels.pinyon_group }} fail. Check its origin."
 
-      # A full cache is normal. One that evicts as many entries in five minutes as it holds is too small.
+      # A full cache is normal. A cache is too small if it evicts more entries in five minutes than it holds.
       - alert: PinyonMemoryTooSmall
         expr: increase(pinyon_evictions_total[5m]) > pinyon_entries
         for: 15m
@@ -62,7 +62,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Replicas are missing writes from {{ $labels.pinyon_node }}. They would be lost if it failed."
+          summary: "Replicas are missing writes from {{ $labels.pinyon_node }}. The writes are lost if that node fails."
 
       - alert: PinyonClocksDiffer
         expr: rate(pinyon_clocks_ahead_total[5m]) > 0

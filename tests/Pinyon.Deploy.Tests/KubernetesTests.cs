@@ -26,7 +26,7 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
-    [InlineData("--set handoffSeconds=100", "terminationGracePeriodSeconds: 115")]
+    [InlineData("--set migrationSeconds=100", "terminationGracePeriodSeconds: 115")]
     [InlineData("--set settings.migration-timeout=100s || true", "settings.migration-timeout is set by the chart")]
     public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
     {

@@ -3,5 +3,5 @@ name: pinyon
 description: A distributed read-through cache.
 version: 0.1.0
 appVersion: 0.1.0
-# For the sleep action of preStop: the image has no shell.
+# Kubernetes 1.30 is required for the preStop sleep action, because the image has no shell.
 kubeVersion: ">=1.30.0-0"

@@ -1,32 +1,33 @@
-# The image of deploy/Containerfile, where your cluster can pull it.
+# The image built from deploy/Containerfile, in a registry that your cluster can pull from.
 image: pinyon:0.1.0
 imagePullSecrets: []
 
 nodes: 3
 
-# A Secret that you make, with the cluster's secret under the key "secret".
+# The name of a Secret that you create, which holds the cluster secret under the key "secret".
 secretName: pinyon
 
-# Any setting of docs/operations/configuration.md, by its key in kebab case.
+# Node settings. Use any key from docs/operations/configuration.md, written in kebab case.
 settings:
   memory-bytes: 256MB
-  # This replaces the groups of a config file: set it to "" to use those.
+  # This value overrides the groups in a configuration file. Set it to "" to use the groups from the file.
   groups: default;replicas=1
 
-# How long a pod that is deleted serves on, so that the Service stops sending clients before the node leaves.
+# How long a deleted pod continues to serve, so that the Service stops routing to it before the node leaves.
 preStopSeconds: 5
-# How long it then brings its entries to the others at most, and how long it finishes requests.
-handoffSeconds: 30
+# The maximum times for which a leaving node migrates its entries, and then waits for in-flight requests.
+migrationSeconds: 30
 drainSeconds: 5
-# The pause between two pods of an upgrade, after the new one has its entries back: replicas catch up in it.
+# The pause between pods in a rolling upgrade, after the new pod is ready. Replicas resync during this pause.
 minReadySeconds: 30
 
-# settings.memory-bytes, 128 MB for the process, and room for large requests and messages.
+# The memory covers settings.memory-bytes, 128 MB for the process, and headroom for large requests and messages.
 resources:
   requests: {cpu: 250m, memory: 768Mi}
   limits: {memory: 768Mi}
 
-# A Secret with further files, which settings name as /etc/pinyon/files/KEY: tokens, http-cert, http-key, config.
+# The name of an optional Secret with more files, such as tokens, http-cert, http-key or config. Refer to them in
+# settings as /etc/pinyon/files/KEY.
 filesSecretName: ""
 
 nodeSelector: {}

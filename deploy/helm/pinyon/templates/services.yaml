@@ -1,4 +1,4 @@
-# For clients: any node that is ready.
+# The Service for clients, which routes to any node that is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,7 @@ spec:
   ports:
     - {name: http, port: 8000, targetPort: http}
 ---
-# For members: all pods, also those that are starting, since a node is ready only when it has looked for the others.
+# The headless Service for member discovery. It includes unready pods, because a node must join before it is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# A StatefulSet, because slots follow the names of nodes, which are the host names of their pods.
+# Slots are assigned by node name, which is the pod's host name. A StatefulSet keeps those names stable.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,7 +15,7 @@ spec:
     metadata:
       labels: {{ include "pinyon.labels" . }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.handoffSeconds .Values.drainSeconds 5 }}
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.migrationSeconds .Values.drainSeconds 5 }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -44,11 +44,11 @@ spec:
             - {name: PINYON__SEEDS, value: "{{ .Release.Name }}-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: {{ .Release.Name | quote }}}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
-            - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.handoffSeconds }}s}
+            - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.migrationSeconds }}s}
             - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
             {{- $own := list "name" "http" "peer-endpoint" "seeds" "cluster-name" "peer-secret-file" }}
             {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
-            {{- fail "settings.groups would replace the groups of settings.config; set it to an empty text" }}
+            {{- fail "settings.groups would replace the groups of settings.config; set it to an empty string" }}
             {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if has $key (concat $own (list "migration-timeout" "drain-timeout")) }}
@@ -70,7 +70,7 @@ spec:
             httpGet: {path: /healthz/live, {{ include "pinyon.health" . }}}
             periodSeconds: 10
             timeoutSeconds: 5
-          # The pod leaves the Service during this hook, and the cluster at the SIGTERM that follows it.
+          # Kubernetes removes the pod from the Service during this hook. The node leaves the cluster on SIGTERM.
           lifecycle:
             preStop:
               sleep: {seconds: {{ .Values.preStopSeconds }}}
