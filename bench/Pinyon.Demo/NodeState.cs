@@ -13,7 +13,7 @@ internal sealed record NodeState(int Slots, int Products, bool IsMoving)
     public static NodeState Of(JsonNode state) => new(
         Find(state["owners"]!, (string)state["name"]!)?["spokes"]!.AsArray().Sum(count => (int)count!) ?? 0,
         (int)Find(state["groups"]!, "products")!["entries"]!,
-        (int)state["handoff"]!["awaited"]! + (int)state["handoff"]!["leaving"]! > 0);
+        (int)state["migration"]!["importing"]! + (int)state["migration"]!["migrating"]! > 0);
 
     private static JsonNode? Find(JsonNode list, string name) =>
         list.AsArray().FirstOrDefault(item => (string?)item!["name"] == name);

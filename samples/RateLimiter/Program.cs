@@ -32,10 +32,10 @@ async Task<bool> IsAllowedAsync(HttpContext context)
             context.Response.Headers.RetryAfter = $"{Math.Ceiling(left.TotalSeconds)}";
         }
     }
-    catch (CacheException fault)
+    catch (CacheException exception)
     {
         // Fail open: while the counter's owner is unreachable, allow requests without counting them.
-        app.Logger.LogWarning("The counter of {Client} is not available: {Reason}", client, fault.Message);
+        app.Logger.LogWarning("The counter of {Client} is not available: {Reason}", client, exception.Message);
     }
 
     return count <= limit;

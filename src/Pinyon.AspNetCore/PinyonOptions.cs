@@ -73,8 +73,8 @@ public sealed class PinyonOptions
     public int Weight { get; set; } = 1;
 
     /// <summary>
-    /// A custom membership provider. The default, null, uses the <see cref="IMembershipProvider"/> service if one is registered
-    /// and <see cref="Members"/> is empty.
+    /// A custom membership provider. The default, null, uses the <see cref="IMembershipProvider"/> service if one is
+    /// registered and <see cref="Members"/> is empty.
     /// </summary>
     public IMembershipProvider? Membership { get; set; }
 

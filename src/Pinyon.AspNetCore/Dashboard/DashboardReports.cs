@@ -36,7 +36,7 @@ internal static class DashboardReports
                     group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
                 .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
                 .Select(each => ToJson(each.Key, each.hot))),
-            ["handoff"] = ToJson(node.Statistics.Migration),
+            ["migration"] = ToJson(node.Statistics.Migration),
         };
     }
 
@@ -108,9 +108,9 @@ internal static class DashboardReports
 
     private static JsonObject ToJson(MigrationStatistics migration) => new()
     {
-        ["awaited"] = migration.SlotsImporting,
-        ["leaving"] = migration.SlotsMigrating,
-        ["given"] = migration.SlotsMigrated,
+        ["importing"] = migration.SlotsImporting,
+        ["migrating"] = migration.SlotsMigrating,
+        ["migrated"] = migration.SlotsMigrated,
         ["entries"] = migration.Entries,
         ["bytes"] = migration.Bytes,
     };

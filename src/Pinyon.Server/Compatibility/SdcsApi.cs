@@ -16,7 +16,7 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, Strea
     private static readonly byte[] ClosingBrace = [.. "}"u8];
 
     private static readonly RequestError EmptyKeyError = RequestError.BadRequest(
-        """The key is empty: ask for /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
+        """The key is empty: request /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
 
     public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
     {

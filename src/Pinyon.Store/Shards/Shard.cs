@@ -18,13 +18,13 @@ internal sealed class Shard : IDisposable
 {
     // Writers take the shard's lock. Readers take no lock, and validate their reads with a sequence lock:
     //
-    //   readers (lock-free)                                writers (one at a time)
-    //       │    ▲                                             │
-    //       │    └─ validate ─ SequenceLock ◄── increment ────┤
-    //       ▼                                                  ▼
-    //   EntryIndex ──────► entries in pages ◄───────────── ShardWriter: free space, write, publish
+    //   readers (lock-free)                                    writers (one at a time)
+    //       │    ▲                                                 │
+    //       │    └─ validate ─ SequenceLock ◄── increment ─────────┤
+    //       ▼                                                      ▼
+    //   EntryIndex ──────► entries in pages ◄───────────────── ShardWriter: free space, write, publish
     //   directory, groups  (EntryMemory, SlabAllocator)        EntryRegistry: keeps all structures consistent
-    //       │                                               ├─ TimerWheel        finds expired entries
+    //       │                                                  ├─ TimerWheel        finds expired entries
     //       └── recorded reads ──► ReadBuffer ── in batches ─► └─ IEvictionPolicy   selects victims
     private readonly Lock _lock = new();
     private readonly ReadBuffer _readBuffer = new();

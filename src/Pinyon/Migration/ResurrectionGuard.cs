@@ -102,7 +102,7 @@ internal sealed class ResurrectionGuard(
             foreach (IMigrationSource source in sources) source.DropUpTo(SlotSet.All, GetVersionAgo(tombstoneLifetime));
         }
 
-        views.ReadLeases.Renumber(); // Invalidate other members' near-cache copies of the dropped entries.
+        views.ReadLeases.Renumber(); // Invalidate the dropped entries in other members' near caches.
         NodeLog.DroppedEntriesAfterOutage(node.Logger, member);
     }
 

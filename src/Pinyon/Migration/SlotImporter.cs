@@ -119,7 +119,8 @@ internal sealed class SlotImporter(
     /// </param>
     /// <returns>
     /// The slots that this node accepts, and this node's run ID. The status is <c>NotFound</c> if this node is leaving,
-    /// and <c>Late</c> if the request's deadline has passed, so that the source may have resumed serving the slots.
+    /// and <c>DeadlineExceeded</c> if the request's deadline has passed, so that the source may have resumed serving
+    /// the slots.
     /// </returns>
     public async ValueTask<PeerResult> HandleMigrationRequestAsync(PeerRequest request)
     {
@@ -159,8 +160,8 @@ internal sealed class SlotImporter(
         return new PeerResult(PeerStatus.Found, accepted.IsEmpty ? default : accepted.ToBytes(), side, Version: RunId);
     }
 
-    // Handles a warning that this node's old entries may have been removed during its outage (Absences). This node
-    // drops those entries, and imports the slots again like a joining member.
+    // Handles a warning that this node's old entries may have been removed during its outage (ResurrectionGuard). This
+    // node drops those entries, and imports the slots again like a joining member.
     private async Task ReimportAsync(MigrationRequest warning)
     {
         SlotSet slots = resurrectionGuard.AcceptWarning(warning, warning.Slots & views.Current.AssignedSlots);

@@ -8,7 +8,7 @@ namespace Pinyon.Operations;
 /// </summary>
 internal static class FallbackWritePolicy
 {
-    // A caller sends a write to a fallback node when it cannot reach the owner. The fault may lie with the caller, so
+    // A caller sends a write to a fallback node when it cannot reach the owner. The problem may be at the caller, so
     // the fallback node pings the owner itself:
     //
     //   caller ── ✕ ── owner        The owner replies. Other nodes still write there, and accepting the write would

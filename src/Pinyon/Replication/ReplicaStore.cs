@@ -127,8 +127,8 @@ internal sealed class ReplicaStore(
     /// </param>
     /// <param name="hasChanged">Set to true if the item changed this node's state.</param>
     /// <returns>
-    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>Late</c>; or
-    /// <c>Busy</c> if the sender should retry.
+    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>DeadlineExceeded</c>;
+    /// or <c>Busy</c> if the sender should retry.
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter, UncommittedEntry? received, out bool hasChanged)
     {

@@ -40,8 +40,8 @@ internal sealed class ReplicationReceiver(
     /// The uncommitted entry that holds the value, if the value was received directly into the store.
     /// </param>
     /// <returns>
-    /// <c>Stored</c>; <c>ConditionFailed</c> if this node has a higher version; <c>TooLarge</c>; <c>Late</c>; or
-    /// <c>Moved</c> or <c>Busy</c> if the sender should retry.
+    /// <c>Stored</c>; <c>ConditionFailed</c> if this node has a higher version; <c>TooLarge</c>;
+    /// <c>DeadlineExceeded</c>; or <c>Moved</c> or <c>Busy</c> if the sender should retry.
     /// </returns>
     public PeerResult Receive(PeerRequest request, in PeerItem item, UncommittedEntry? received)
     {

@@ -37,7 +37,7 @@ public sealed class DashboardTests(Chromium chromium)
         foreach (string key in (string[])["Tab", "Tab", "Tab", "Enter"]) await page.Keyboard.PressAsync(key);
 
         await Expect(page.Locator("#verdict")).ToContainTextAsync($"{hostile}\\u{{202e}}\\u{{a}} is cached");
-        await Expect(page.Locator("#answer")).ToBeFocusedAsync();
+        await Expect(page.Locator("#key-result")).ToBeFocusedAsync();
         await Expect(page.Locator("#remove")).ToBeHiddenAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "Pause" }).PressAsync("Enter");
         await Expect(page.Locator("#status")).ToHaveTextAsync("paused");

@@ -67,7 +67,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     private async Task PlayAsync(IPage page)
     {
         await ShowsAsync("Press k");
-        await Expect(page.Locator("#answering")).ToHaveTextAsync("3 of 3");
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
         await Expect(page.Locator("#ratio-chart .curve")).Not.ToHaveCountAsync(0);
         (await page.APIRequest.DeleteAsync($"{Dashboard}api/key?group=products&key=oak-1")).Status.ShouldBe(403);
 
@@ -82,7 +82,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         string screen = await ShowsAsync("Press k");
         screen.ShouldContain("the origin counted 1,000 loads of 1,000 keys", customMessage: screen);
         await Expect(page.Locator("#spokes path")).ToHaveCountAsync(3);
-        await Expect(page.Locator("#handoff dd").Last).ToContainTextAsync("MB");
+        await Expect(page.Locator("#migration dd").Last).ToContainTextAsync("MB");
         chromium.Errors.ShouldBeEmpty();
         if (Picture is not null) await PhotographAsync(page);
         await page.CloseAsync();
@@ -101,7 +101,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await LingerAsync(page, 58);
         await page.Locator("#hot-keys button").First.DispatchEventAsync("click");
         await Expect(page.Locator("#verdict")).ToContainTextAsync("is cached");
-        await page.Locator("#answer").BlurAsync();
+        await page.Locator("#key-result").BlurAsync();
         await page.ScreenshotAsync(new() { Path = Picture, FullPage = true });
         for (int i = 0; i < 9; i++)
         {

@@ -24,7 +24,7 @@ function rowOf(hot, highest) {
     button.addEventListener("click", () => {
         byId("group").value = hot.group;
         byId("key").value = hot.key;
-        byId("answer").focus();
+        byId("key-result").focus();
         explain({ group: hot.group, key: hot.key });
     });
     return element("li", "", button, bar(hot.rate / highest), element("span", "number", rate(hot.rate)));
@@ -55,13 +55,13 @@ const factsOf = entry => ({
     },
 });
 
-byId("ask").addEventListener("submit", event => {
+byId("key-form").addEventListener("submit", event => {
     event.preventDefault();
     explain({ group: byId("group").value, key: byId("key").value });
 });
 
 byId("remove").addEventListener("click", () => {
     if (!confirm(`Remove ${visible(currentQuery.key)} from the whole cluster?`)) return;
-    byId("answer").focus();
+    byId("key-result").focus();
     explain(currentQuery, "DELETE");
 });

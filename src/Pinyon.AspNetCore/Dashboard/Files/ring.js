@@ -25,18 +25,18 @@ function withGone(members) {
     return [...lastSeen.values()].map(member => member.at === now ? member : { ...member, state: "gone" });
 }
 
-export function showRing({ name, members, owners, handoff }) {
+export function showRing({ name, members, owners, migration }) {
     const up = members.filter(isUp).map(member => member.name);
     show("members", ...withGone(members).map(member => rowOf(member, member.name === name, owners)));
     show("spokes", ...spokesOf(owners, up));
-    show("answering", `${up.length} of ${members.length}`);
-    show("answering-note", members.length === 1 ? "member is up" : "members are up");
-    show("moving", handoff.awaited + handoff.leaving > 0 ? "Slots are migrating" : "No slots are migrating");
-    showFacts("handoff", {
-        Importing: whole(handoff.awaited),
-        Migrating: whole(handoff.leaving),
-        "Slots migrated": whole(handoff.given),
-        "Entries sent": `${whole(handoff.entries)} · ${bytes(handoff.bytes)}`,
+    show("members-up", `${up.length} of ${members.length}`);
+    show("members-up-note", members.length === 1 ? "member is up" : "members are up");
+    show("moving", migration.importing + migration.migrating > 0 ? "Slots are migrating" : "No slots are migrating");
+    showFacts("migration", {
+        Importing: whole(migration.importing),
+        Migrating: whole(migration.migrating),
+        "Slots migrated": whole(migration.migrated),
+        "Entries sent": `${whole(migration.entries)} · ${bytes(migration.bytes)}`,
     });
 }
 
@@ -61,7 +61,7 @@ function spokesOf(owners, up) {
         const angle = 2 * Math.PI * spoke / count;
         return `${(radius * Math.sin(angle)).toFixed(1)} ${(-radius * Math.cos(angle)).toFixed(1)}`;
     };
-    const piece = (slots, i) => {
+    const wedge = (slots, i) => {
         if (slots === 0) return "";
         const from = reached[i], length = (OUTER - INNER) * slots * count / SLOTS;
         const to = from + Math.max(length - 1.5, length / 2);
@@ -69,5 +69,5 @@ function spokesOf(owners, up) {
         return `M${point(i + .17, from)} ${point(i + .17, to)} ${point(i + .83, to)} ${point(i + .83, from)}z`;
     };
     return owners.map(({ name, spokes }) =>
-        shape("path", { class: `${toneOf(name)} ${up.includes(name) ? "" : "lost"}`, d: spokes.map(piece).join("") }));
+        shape("path", { class: `${toneOf(name)} ${up.includes(name) ? "" : "lost"}`, d: spokes.map(wedge).join("") }));
 }

@@ -37,7 +37,7 @@ internal static class KeyPathParser
     public static RequestError? Decode(ReadOnlySpan<char> path, out CacheKey key, bool plusIsSpace = false)
     {
         key = default;
-        if (path.IsEmpty) return RequestError.BadRequest("The key is empty: ask for /{key}.");
+        if (path.IsEmpty) return RequestError.BadRequest("The key is empty: request /{key}.");
 
         byte[] bytes = new byte[Encoding.UTF8.GetByteCount(path)];
         if (Utf8.FromUtf16(path, bytes, out _, out _, replaceInvalidSequences: false) is not OperationStatus.Done)

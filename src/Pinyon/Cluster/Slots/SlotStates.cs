@@ -43,7 +43,7 @@ internal sealed class SlotStates
     /// <summary>
     /// The known current owners of slots that are not served by their assigned owner. Usually empty or very short.
     /// </summary>
-    private readonly ImmutableArray<(Member Holder, SlotSet Slots)> _currentOwners;
+    private readonly ImmutableArray<(Member Owner, SlotSet Slots)> _currentOwners;
 
     /// <summary>Creates the slot states for a node's first view.</summary>
     /// <param name="slots">The slot table.</param>
@@ -165,7 +165,7 @@ internal sealed class SlotStates
     {
         if (slots.IsEmpty) return this;
         IEnumerable<(Member, SlotSet)> others = _currentOwners
-            .Select(each => (each.Holder, each.Slots - slots))
+            .Select(each => (each.Owner, each.Slots - slots))
             .Where(each => !each.Item2.IsEmpty);
         return new SlotStates(
             state is SlotState.Serving ? _serving | slots : _serving - slots,

@@ -35,7 +35,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// <param name="cancellationToken">Cancels the wait and the transfer.</param>
     /// <returns>The uncommitted entry, which the caller must release; or null and the reason for the failure.</returns>
     /// <exception cref="IOException">The value was not received completely.</exception>
-    public async ValueTask<(UncommittedEntry? Draft, BeginWriteStatus Status)> ReceiveAsync(
+    public async ValueTask<(UncommittedEntry? Uncommitted, BeginWriteStatus Status)> ReceiveAsync(
         CacheKey key,
         ReadOnlyMemory<byte> prefix,
         ValueStream value,

@@ -17,7 +17,7 @@ internal sealed class MigrationThrottle(NodeContext node) : IViewObserver
     //
     //   this node is leaving                      entries that are not migrated in time are lost
     //   the target also serves the slots          the two nodes can disagree until the migration completes
-    //   the target returns after a long outage    writes from its side stay invisible until then (Absences)
+    //   the target returns after a long outage    writes from its side stay invisible until then (ResurrectionGuard)
     //   a member is down or has just left         the replica resync is waiting for this migration
     //   the membership changes                    the next migration is waiting for this one
     //   the migration has run for a minute        spare replicas are retained for only five (SpareReplicaRetainer)
