@@ -2,12 +2,17 @@ namespace Pinyon.Architecture.Tests;
 
 internal static class Faults
 {
-    /// <summary>Fails with one line for every fault.</summary>
+    /// <summary>Fails the test if there are violations, and lists one per line.</summary>
     public static void ShouldBeNone(this IEnumerable<string> faults) => Fail([.. faults]);
 
-    /// <summary>Fails for every fault that is not known, and for every known one that is gone.</summary>
-    /// <param name="faults">Each begins with what <paramref name="known"/> lists, then a colon or a new line.</param>
-    /// <param name="known">What is still to be put right.</param>
+    /// <summary>
+    /// Fails the test for every violation that is not known, and for every known violation that no longer occurs.
+    /// </summary>
+    /// <param name="faults">
+    /// The violations. Each starts with the text that identifies it in <paramref name="known"/>, followed by a colon or
+    /// a line break.
+    /// </param>
+    /// <param name="known">The violations that are tolerated until they are fixed.</param>
     public static void ShouldBeOnly(this IEnumerable<string> faults, KnownFaults known)
     {
         string[] all = [.. faults];
@@ -16,7 +21,7 @@ internal static class Faults
         if (gone.Length > 0 && known.TryDelete(gone))
             gone = [];
 
-        Fail([.. unknown, .. gone.Select(entry => $"no longer true, delete it from the known faults: {entry}")]);
+        Fail([.. unknown, .. gone.Select(entry => $"no longer true, delete it from the known violations: {entry}")]);
     }
 
     private static void Fail(string[] faults)

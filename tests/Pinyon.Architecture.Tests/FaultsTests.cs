@@ -20,7 +20,7 @@ public sealed class FaultsTests : IDisposable
     [Fact]
     public void ShouldBeOnly_KnownFaultThatIsGone_Fails() =>
         Should.Throw<FailException>(() => new[] { "a" }.ShouldBeOnly(Known(false, "a", "b")))
-            .Message.ShouldContain("known faults: b");
+            .Message.ShouldContain("known violations: b");
 
     [Fact]
     public void ShouldBeOnly_KnownFaultThatIsGoneAndApproved_IsDeleted()

@@ -1,9 +1,9 @@
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>Faults that are known and still to be put right: a text with one entry on each line.</summary>
+/// <summary>A text file that lists the violations that are tolerated until they are fixed, one per line.</summary>
 /// <remarks>
-/// The list can only shrink. A fault that it does not list fails its test, and so does an entry that is no longer true.
-/// <c>PINYON_APPROVE=1 ./test.sh Architecture</c> deletes entries of the second kind and never adds one.
+/// The list can only shrink. A violation that is not listed fails its test, and so does an entry that no longer
+/// applies. <c>PINYON_APPROVE=1 ./test.sh Architecture</c> deletes obsolete entries and never adds one.
 /// </remarks>
 internal sealed class KnownFaults
 {
@@ -19,14 +19,14 @@ internal sealed class KnownFaults
 
     public string[] Entries { get; private set; }
 
-    /// <summary>A list of this project; one that is not there is empty.</summary>
+    /// <summary>Reads a list from this test project. A missing file is an empty list.</summary>
     public static KnownFaults Read(string name) => new(
         Path.Combine(SourceTree.Current.Root, "tests", "Pinyon.Architecture.Tests", name),
         Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1");
 
     internal static KnownFaults Read(string path, bool isApproving) => new(path, isApproving);
 
-    /// <summary>Deletes the entries from the text if that was asked for.</summary>
+    /// <summary>Deletes the entries from the file if <c>PINYON_APPROVE</c> is set.</summary>
     public bool TryDelete(string[] entries)
     {
         if (!_isApproving)

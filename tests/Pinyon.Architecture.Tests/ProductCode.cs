@@ -3,11 +3,11 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>The sources of <c>src</c> as the compiler understands them: every name bound to what it means.</summary>
+/// <summary>Compiles the sources under <c>src</c> with Roslyn, so that tests can resolve names to symbols.</summary>
 /// <remarks>
-/// Each project is compiled in memory against the compilations of the projects it references and against the packages
-/// that this test runs with. What generators write during a build (protobuf messages) is not there; names that lead to
-/// it stay unbound, and no rule is about them.
+/// Each project is compiled in memory against the compilations of the projects that it references and the packages of
+/// this test project. Code that is generated during a build (protobuf messages) is missing. References to it stay
+/// unresolved, and no rule depends on them.
 /// </remarks>
 internal static class ProductCode
 {
@@ -35,7 +35,7 @@ internal static class ProductCode
     /// <summary>The compilations of <c>src</c>, by the name of their project.</summary>
     public static IReadOnlyDictionary<string, CSharpCompilation> Projects => All.Value;
 
-    /// <summary>Compiles files as one project of its own.</summary>
+    /// <summary>Compiles the files as a separate project.</summary>
     public static CSharpCompilation Compile(
         string name,
         IEnumerable<SourceFile> files,

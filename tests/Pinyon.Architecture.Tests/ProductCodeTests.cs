@@ -2,7 +2,9 @@ using Microsoft.CodeAnalysis;
 
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>Rules about usage are worth nothing where names do not bind; here they must.</summary>
+/// <summary>
+/// Checks that names resolve in <see cref="ProductCode"/>. Otherwise the dependency rules would miss violations.
+/// </summary>
 public sealed class ProductCodeTests
 {
     /// <summary>A partial method that a generator fills in during the build.</summary>

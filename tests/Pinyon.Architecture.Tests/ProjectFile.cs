@@ -2,13 +2,13 @@ using System.Xml.Linq;
 
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>What a project says about itself in its .csproj.</summary>
-/// <param name="Path">Where the .csproj is, from the root.</param>
-/// <param name="References">The projects it names, without folder and extension.</param>
-/// <param name="Packages">The packages it names.</param>
-/// <param name="Frameworks">The shared frameworks it asks for beside .NET itself.</param>
-/// <param name="Assembly">The name of what it builds, without extension.</param>
-/// <param name="IsLibrary">Whether others may build upon it: it can be packed.</param>
+/// <summary>The contents of a .csproj file.</summary>
+/// <param name="Path">The path of the file, relative to the repository root.</param>
+/// <param name="References">The referenced projects, without folder and extension.</param>
+/// <param name="Packages">The referenced packages.</param>
+/// <param name="Frameworks">The referenced shared frameworks, other than .NET itself.</param>
+/// <param name="Assembly">The name of the output assembly, without extension.</param>
+/// <param name="IsLibrary">Whether the project is packable.</param>
 internal sealed record ProjectFile(
     string Path,
     IReadOnlyList<string> References,

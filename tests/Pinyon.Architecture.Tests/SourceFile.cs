@@ -3,7 +3,7 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>A file of the repository: its path from the root, with forward slashes, and what it says.</summary>
+/// <summary>A file of the repository: its path relative to the root, with forward slashes, and its text.</summary>
 internal sealed class SourceFile
 {
     private static readonly CSharpParseOptions Options = new(LanguageVersion.CSharp14);
@@ -18,7 +18,7 @@ internal sealed class SourceFile
         _syntax = new Lazy<SyntaxTree>(() => CSharpSyntaxTree.ParseText(Text, Options, path));
     }
 
-    /// <summary>A file that is on no disk: what a counterexample is made of.</summary>
+    /// <summary>Creates an in-memory file, for tests that need an example of a violation.</summary>
     public SourceFile(string path, string text)
         : this(path, new Lazy<string>(text))
     {
@@ -41,7 +41,7 @@ internal sealed class SourceFile
     public bool HasExtension(params ReadOnlySpan<string> extensions) =>
         extensions.Contains(System.IO.Path.GetExtension(Path));
 
-    /// <summary>The place of a piece of syntax, as <c>path:line</c>.</summary>
+    /// <summary>Returns the location of a syntax node or token as <c>path:line</c>.</summary>
     public static string PlaceOf(SyntaxNodeOrToken syntax)
     {
         FileLinePositionSpan span = syntax.GetLocation()!.GetLineSpan();

@@ -2,10 +2,10 @@ using System.Diagnostics;
 
 namespace Pinyon.Architecture.Tests;
 
-/// <summary>The repository as it is on disk, every file of it read at most once.</summary>
+/// <summary>The files of the repository on disk. Each file is read at most once.</summary>
 /// <remarks>
-/// Where git is at hand, "every file" means what git tracks or would track; in an unpacked archive it means
-/// everything that no build wrote.
+/// If git is available, these are the files that git tracks or would track. In an unpacked archive, they are all files
+/// except build output.
 /// </remarks>
 internal sealed class SourceTree
 {
@@ -33,7 +33,7 @@ internal sealed class SourceTree
 
     public IEnumerable<SourceFile> CSharp => Files.Where(file => file.HasExtension(".cs"));
 
-    /// <summary>The C# of the product itself.</summary>
+    /// <summary>The C# files under <c>src</c>.</summary>
     public IEnumerable<SourceFile> Product => CSharp.Where(file => file.IsUnder("src"));
 
     private static string FindRoot()

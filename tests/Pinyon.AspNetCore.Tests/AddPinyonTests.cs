@@ -223,7 +223,7 @@ public sealed class AddPinyonTests
 
         await host.StopAsync(Token);
 
-        // Whatever is stopped later may still use it; it ends with the host's services.
+        // Services that stop later may still use the node. It is disposed with the host's service provider.
         await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
         host.Dispose();
         Should.Throw<ObjectDisposedException>(() => host.Services.GetRequiredService<PinyonNode>());

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Options;
 
 namespace Pinyon.AspNetCore.Tests;
 
-/// <summary>Options at their extremes: a node starts and works, or says in sentences why it does not.</summary>
+/// <summary>
+/// Checks that a node with extreme option values either starts and works, or reports a readable validation error.
+/// </summary>
 public sealed class ExtremeOptionsTests
 {
     private static readonly TimeSpan[] Times =

@@ -13,10 +13,11 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;
 
-/// <summary>The peers' endpoint beside those of the application, over real sockets.</summary>
+/// <summary>Tests the peer port next to the application's own endpoints, over real sockets.</summary>
 public sealed class PeerEndpointTests : IAsyncDisposable
 {
-    // A chunk with a request, as docs/protocols/peer.md draws it: a clear of "default" with the greatest limit.
+    // A chunk that contains a request, encoded as in docs/protocols/peer.md: clear the group "default" with the maximum
+    // limit.
     private static readonly byte[] Clear =
     [
         0, 0, 0, 0, 59, 0x0A, 57, 53, 0, 0, 0,

@@ -1,7 +1,7 @@
 using Pinyon.AspNetCore.Tests.Distributed;
 using Xunit.Runner.InProc.SystemConsole;
 
-// Tests in virtual time keep their threads busy, and members on real sockets would take that for silence.
+// Tests in virtual time keep their threads busy, which would make members on real sockets time out.
 [assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
 
 namespace Pinyon.AspNetCore.Tests;

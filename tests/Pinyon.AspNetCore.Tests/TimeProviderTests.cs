@@ -8,7 +8,9 @@ using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.AspNetCore.Tests;
 
-/// <summary>A clock among the services is the clock of the node, and of both ends of its connections.</summary>
+/// <summary>
+/// Checks that a registered <see cref="TimeProvider"/> is used by the node and by both ends of its connections.
+/// </summary>
 public sealed class TimeProviderTests : IDisposable
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -27,7 +29,7 @@ public sealed class TimeProviderTests : IDisposable
         {
             options.Name = "a";
             options.MemoryBytes = 64 << 20;
-            options.MigratesSlots = false;   // the other member is silent, and time stands still
+            options.MigratesSlots = false; // the other member never replies, and the clock is stopped
             options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, 0);
             options.Members.Add(new Member("a", "127.0.0.1:1"));
             options.Members.Add(new Member("b", _silent.LocalEndpoint.ToString()!));
@@ -56,7 +58,7 @@ public sealed class TimeProviderTests : IDisposable
 
         _time.Advance(4 * Second);
 
-        // The lane's pings are on the system's clock: without an answer to them, the member is unreachable after 2 s.
+        // Keep-alive pings use the system clock. If they get no reply, the member is unreachable after 2 s.
         (await Should.ThrowAsync<CacheException>(asked)).Failure.ShouldBe(CacheFailure.TimedOut);
         await _host.StopAsync(Token);
     }
@@ -66,7 +68,7 @@ public sealed class TimeProviderTests : IDisposable
     {
         await _host.StartAsync(Token);
         using var client = new HttpClient();
-        await SendAsync(client, new ByteArrayContent([]));   // so that the connection is there
+        await SendAsync(client, new ByteArrayContent([])); // opens the connection
 
         Task<HttpResponseMessage> sending = SendAsync(client, new HalfContent());
         for (int i = 0; i < 500 && !sending.IsCompleted; i++)
@@ -94,7 +96,7 @@ public sealed class TimeProviderTests : IDisposable
         return await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Token);
     }
 
-    /// <summary>Half of a message's prefix, and then nothing.</summary>
+    /// <summary>Sends half of a message prefix and then stalls.</summary>
     private sealed class HalfContent : HttpContent
     {
         protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>

@@ -55,8 +55,8 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
 
         HttpStatusCode? status = await StatusOrNullAsync(_cluster.PostAsync(_cluster.Nodes[1], body));
 
-        // The node answers before it has read the body; a client that continues to write may see the end of the
-        // connection.
+        // The node responds before it has read the body, so a client that is still writing may see the connection
+        // close.
         status.ShouldBeOneOf(HttpStatusCode.RequestEntityTooLarge, null);
         (await TooLargeByHeadAsync()).ShouldStartWith("HTTP/1.1 413");
         await _cluster.ShouldAnswerAsync();
@@ -134,7 +134,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
         RawAsync($"POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: {100 << 20}\r\n\r\n");
 
     /// <summary>
-    /// Sends exactly these characters to the second node and returns all that comes back until it hangs up.
+    /// Sends raw text to the second node, and returns everything received until the node closes the connection.
     /// </summary>
     private async Task<string> RawAsync(string text)
     {
@@ -150,7 +150,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
         }
         catch (IOException)
         {
-            // A node that refuses a request without reading all of it resets the connection after its answer.
+            // A node that rejects a request without reading all of it resets the connection after the response.
         }
 
         return Encoding.UTF8.GetString(answer.ToArray());

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Nodes that are killed, or run out of time, while entries go from one to the other.</summary>
+/// <summary>Tests slot migrations during which a node is killed or the migration times out.</summary>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class BrokenHandoffTests(ITestOutputHelper output)
@@ -13,7 +13,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
 
     private const int EntriesPerRequest = 1_000;
 
-    /// <summary>Makes a hand-off last half a minute or more, so that it cannot end before the kill.</summary>
+    /// <summary>Makes a migration last at least 30 seconds, so that it cannot complete before the kill.</summary>
     private static readonly string[] Slowly = ["--migration-rate", "16KB"];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -102,7 +102,7 @@ public sealed class BrokenHandoffTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Looks at every fiftieth entry.</summary>
+    /// <summary>Checks that every fiftieth entry exists.</summary>
     private async Task ShouldHaveAllAsync(LocalCluster cluster, IEnumerable<ServerNode> nodes, string when)
     {
         ServerNode[] asked = [.. nodes];

@@ -1,6 +1,6 @@
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Every command of docs/guide/cluster.md does what the page shows, typed as it stands there.</summary>
+/// <summary>Runs every command of docs/guide/cluster.md unchanged, and checks the output that the page shows.</summary>
 public sealed class ClusterPageTests
 {
     private static readonly GuidePage Page = new("cluster.md");

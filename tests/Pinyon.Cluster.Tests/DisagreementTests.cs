@@ -6,7 +6,8 @@ namespace Pinyon.Cluster.Tests;
 public sealed class DisagreementTests
 {
     /// <summary>
-    /// R1: each takes a third for a member that the other does not know, and each takes the other for an owner.
+    /// Tests the one-hop rule. Each node lists a third member that the other does not know, and considers the other
+    /// node the owner of some keys.
     /// </summary>
     [Fact]
     public async Task TwoNodes_WithDifferentLists_AnswerEveryKeyWithinTheDeadline()

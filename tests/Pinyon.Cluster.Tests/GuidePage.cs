@@ -3,10 +3,10 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>A page of docs/guide, whose commands are typed as they stand there and must answer as it shows.</summary>
+/// <summary>Runs the commands of a page in docs/guide unchanged, and checks the output that the page shows.</summary>
 /// <remarks>
-/// A section is a script of its own, which begins with the page's first commands. It has its own network and its own
-/// /etc/hosts where the machine allows that, since pages name fixed ports.
+/// Each section runs as a separate script that starts with the commands of the page's first section. Pages use fixed
+/// ports, so the script gets its own network namespace and /etc/hosts if the machine allows that.
 /// </remarks>
 internal sealed partial class GuidePage(string name)
 {
@@ -23,12 +23,12 @@ internal sealed partial class GuidePage(string name)
     /// <summary>The sections with commands, after the first one.</summary>
     public IEnumerable<string> Titles => _sections.Skip(1).Select(TitleOf);
 
-    /// <summary>Whether the error output is a part of the answers.</summary>
+    /// <summary>Whether standard error is part of the checked output.</summary>
     public bool ShowsErrors { get; init; }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>Types the first section, and then these.</summary>
+    /// <summary>Runs the first section, followed by the sections with the given titles.</summary>
     public async Task TypeAsync(params IEnumerable<string> titles)
     {
         string text = _sections[0] + string.Concat(titles.Select(title => _sections.Single(s => TitleOf(s) == title)));
@@ -64,7 +64,7 @@ internal sealed partial class GuidePage(string name)
             await WriteProgramAsync("sudo", "exec \"$@\"");
             await WriteProgramAsync("page", ScriptOf(commands, isApart));
 
-            // "timeout" ends the nodes too, if a command never answers.
+            // If a command hangs, "timeout" also stops the nodes.
             await using var page = RunningProcess.Start("timeout", [
                 "--signal=KILL", "200", .. isApart ? Unshare : [], "env", "--chdir", directory, $"TMPDIR={directory}",
                 "bash", "page",
@@ -84,7 +84,9 @@ internal sealed partial class GuidePage(string name)
             File.WriteAllTextAsync(Path.Combine(directory, program), $"#!/usr/bin/env bash\n{script}\n", Cancellation);
     }
 
-    /// <summary>The commands in one shell, with a line before each and after the last one.</summary>
+    /// <summary>
+    /// Returns one script for the commands, which prints a marker line before each command and after the last.
+    /// </summary>
     private string ScriptOf(ShownCommand[] commands, bool isApart) =>
         $"""
         trap 'kill -KILL $(jobs -p); wait' EXIT

@@ -2,7 +2,10 @@ using System.Net;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>P5 with real processes: who joins, leaves or restarts costs no request and no entry.</summary>
+/// <summary>
+/// Tests the failover guarantee with real processes: a node that joins, leaves or restarts fails no request and loses
+/// no entry.
+/// </summary>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class HandoffTests(ITestOutputHelper output)

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>What clients learn when members and origins fail: no names, addresses or exceptions.</summary>
+/// <summary>Checks that responses reveal no names, addresses or exceptions when members and origins fail.</summary>
 public sealed class HiddenAddressTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -30,7 +30,7 @@ public sealed class HiddenAddressTests
         HttpResponseMessage[] failed = [.. answers.Where(answer => (int)answer.StatusCode >= 500)];
         failed.ShouldContain(answer => answer.StatusCode == HttpStatusCode.BadGateway);
         answers.Where(answer => $"{answer.RequestMessage!.RequestUri}".Contains("explainz"))
-            .ShouldAllBe(answer => answer.StatusCode == HttpStatusCode.OK);   // by a stand-in
+            .ShouldAllBe(answer => answer.StatusCode == HttpStatusCode.OK); // served by a fallback node
         string[] hidden =
             ["127.0.0.1", "localhost", lost.Name, $"{lost.PeerPort}", $"{originPort}", "inner", "refused"];
         foreach (HttpResponseMessage answer in failed)

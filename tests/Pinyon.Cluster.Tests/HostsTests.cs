@@ -3,7 +3,9 @@ using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>P5 between hosts: what is sent to a host that is cut off gets lost without notice, as with a pulled cable.
+/// <summary>
+/// Tests the failover guarantee between hosts. Packets to a disconnected host are silently dropped, as with an
+/// unplugged cable.
 /// </summary>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
@@ -122,7 +124,9 @@ public sealed class HostsTests(ITestOutputHelper output)
         answers.ShouldAllBe(answer => answer.StatusCode == HttpStatusCode.OK);
     }
 
-    /// <summary>Asks each node for a third of the keys, so that all of them answer for all others.</summary>
+    /// <summary>
+    /// Checks a third of the keys through each node, so that every node forwards requests to every other node.
+    /// </summary>
     private static async Task ShouldAllBeAsync(
         LocalCluster cluster, IEnumerable<string> keys, HttpStatusCode code, string value = "")
     {

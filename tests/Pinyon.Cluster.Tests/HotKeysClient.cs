@@ -18,7 +18,7 @@ internal sealed class HotKeysClient(
     private readonly Random _random = new(number);
     private long _values;
 
-    /// <summary>Records that any key may have changed its owner between a moment and now.</summary>
+    /// <summary>Records that any key may have changed its owner between <paramref name="start"/> and now.</summary>
     public static void RecordChange(HistoryRecorder history, string cause, Moment start)
     {
         foreach (string key in Keys)
@@ -34,8 +34,9 @@ internal sealed class HotKeysClient(
         }
     }
 
+    /// <summary>Sends the requests.</summary>
     /// <param name="operations">The number of requests.</param>
-    /// <param name="onAnswer">Called for each answer as it arrives.</param>
+    /// <param name="onAnswer">Called for each response as it arrives.</param>
     public async Task RunAsync(int operations, Action<Operation> onAnswer)
     {
         for (int i = 0; i < operations; i++)

@@ -2,7 +2,9 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>P3 with real processes: a key behaves like a single copy, through any node.</summary>
+/// <summary>
+/// Tests the read-your-writes guarantee with real processes: operations on a key are linearizable through any node.
+/// </summary>
 public sealed class HotKeysTests(ITestOutputHelper output)
 {
     private const int Clients = 16;
@@ -33,7 +35,8 @@ public sealed class HotKeysTests(ITestOutputHelper output)
         Moment frozen = default;
         int downAtStart = TimesDown(cluster, owner);
 
-        // From the thousandth answer until a client first sees that the key's owner does not answer.
+        // The owner is frozen from the thousandth response until a client first notices that the owner does not
+        // respond.
         await RunAsync(cluster, owner, operation =>
         {
             if (Interlocked.Increment(ref answers) == 1000)
@@ -47,7 +50,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
             }
         });
 
-        // If the thaw came late, a stand-in has answered without the owner's entries.
+        // If the owner was resumed late, a fallback node has served requests without the owner's entries.
         if (TimesDown(cluster, owner) > downAtStart)
         {
             output.WriteLine($"{owner.Name} counted as down");
@@ -61,11 +64,12 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     private static int TimesDown(LocalCluster cluster, ServerNode member) =>
         cluster.Nodes.Sum(node => node.Process.Output.AsSpan().Count($"warn: Member {member.Name} at "));
 
+    /// <summary>Runs the clients.</summary>
     /// <param name="cluster">The nodes.</param>
     /// <param name="frozen">
-    /// A node that every other client avoids: a request to it waits until it thaws.
+    /// A node that every second client avoids, because requests to it wait until it is resumed.
     /// </param>
-    /// <param name="onAnswer">Called for every answer.</param>
+    /// <param name="onAnswer">Called for every response.</param>
     private async Task RunAsync(LocalCluster cluster, ServerNode? frozen, Action<Operation> onAnswer)
     {
         ServerNode[] awake = [.. cluster.Nodes.Where(node => node != frozen)];

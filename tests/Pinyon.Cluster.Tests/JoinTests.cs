@@ -103,7 +103,7 @@ public sealed class JoinTests(ITestOutputHelper output)
         await using var cluster = LocalCluster.WithFreePorts(2);
         ServerNode[] nodes = [.. cluster.Nodes];
 
-        // A name for both would need a name server: each is given the one at whose address the other is.
+        // One name for both nodes would need a DNS server, so each node is given a name that resolves to the other.
         await Task.WhenAll(
             nodes[0].StartAsync("--dns", $"localhost:{nodes[1].PeerPort}", "--memory", "64MB"),
             nodes[1].StartAsync("--dns", $"localhost:{nodes[0].PeerPort}", "--memory", "64MB"));

@@ -2,14 +2,16 @@ using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>A host that is cut off for a minute. It only waits, so other tests may run beside it.</summary>
+/// <summary>
+/// Tests a host that is disconnected for over a minute. The test mostly waits, so it may run in parallel with others.
+/// </summary>
 [Trait("Tier", "full")]
 public sealed class LongSplitTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan CutFor = TimeSpan.FromSeconds(70);
 
-    // TCP tries a connection again 63 s and 123 s after it was cut: members need a new one. The aim of 12 s is held
-    // in virtual time.
+    // TCP retransmits 63 s and 123 s after the partition starts, so members must open a new connection to recover
+    // sooner. Tests in virtual time check the target of 12 s.
     [Fact]
     public async Task Split_OfSeventySeconds_HealsBeforeTcpTriesAgain()
     {

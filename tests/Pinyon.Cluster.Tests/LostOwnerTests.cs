@@ -3,9 +3,12 @@ using System.Text.Json.Nodes;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>P5 with real processes: a killed or frozen owner costs no request of the other nodes' clients.</summary>
+/// <summary>
+/// Tests the failover guarantee with real processes: a killed or frozen owner fails no request of the other nodes'
+/// clients.
+/// </summary>
 /// <remarks>
-/// How long requests take depends on the machine, so these tests print it; those in virtual time hold it to the rules.
+/// Latency depends on the machine, so these tests only print it. Tests in virtual time check its bounds.
 /// </remarks>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
@@ -15,7 +18,7 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
 
     private const int PerSecond = 2_000;
 
-    /// <summary>Processes that have just started are slow: what they run is compiled while it runs.</summary>
+    /// <summary>New processes are slow until the JIT compiler has warmed up.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(8);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -108,7 +111,7 @@ public sealed class LostOwnerTests(ITestOutputHelper output)
         return (long)statistics["groups"]!["default"]!["nearCache"]!["hits"]! > 0;
     }
 
-    /// <summary>The keys that a node does not find, of all that were acknowledged.</summary>
+    /// <summary>Returns the acknowledged keys that a node does not find.</summary>
     private static async Task<string[]> MissingAsync(LocalCluster cluster, IEnumerable<string> keys)
     {
         List<string> missing = [];

@@ -7,10 +7,13 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
 {
     private const int Clients = 4;
 
-    /// <summary>The longest answer: a request's time, and what a slow machine adds.</summary>
+    /// <summary>The maximum latency: the request timeout plus a margin for slow machines.</summary>
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(10);
 
-    /// <summary>So long may copies of before a change be read after it (R4).</summary>
+    /// <summary>
+    /// The duration of a read lease. Near-cache entries from before a membership change may be served this long after
+    /// it.
+    /// </summary>
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(1);
 
     private readonly HistoryRecorder _history = new(TimeProvider.System);
@@ -70,7 +73,9 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
         while (!end.IsCancellationRequested) await client.RunAsync(operations: 10, _ => { });
     }
 
-    /// <summary>At once: a file that is written in place is empty for a moment, and nodes may read it then.</summary>
+    /// <summary>
+    /// Replaces the file atomically. A file that is overwritten is empty for a moment, and nodes could read it then.
+    /// </summary>
     private async Task ReplaceAsync(string text)
     {
         string next = $"{List}.next";

@@ -2,13 +2,13 @@ using System.Diagnostics;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Every command of the README does what the README shows, typed as it stands there.</summary>
+/// <summary>Runs every command of the README unchanged, and checks the output that the README shows.</summary>
 public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private RunScript? _cluster;
     private RunningProcess? _node;
 
-    /// <summary>What the README has set in the terminal so far.</summary>
+    /// <summary>The shell variables that the README's commands have set so far.</summary>
     private string _variables = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -77,7 +77,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
         return await AnswerAsync(_variables + line);
     }
 
-    // Errors, and the progress that curl shows when its output is read by a program, are on the other stream.
+    // Errors and curl's progress meter go to standard error.
     private static async Task<string> AnswerAsync(string line)
     {
         using var shell = Process.Start(new ProcessStartInfo("bash", ["-c", line])

@@ -2,7 +2,9 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary><c>./run.sh</c>, whose ports are always the same: one of them runs at a time on a machine.</summary>
+/// <summary>
+/// Runs <c>./run.sh</c>. The script uses fixed ports, so only one instance runs at a time on a machine.
+/// </summary>
 internal sealed class RunScript : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
@@ -59,7 +61,8 @@ internal sealed class RunScript : IAsyncDisposable
         await _turn.DisposeAsync();
     }
 
-    /// <summary>Waits until no other test uses the ports of the script, and takes them until the result is disposed.
+    /// <summary>
+    /// Waits until no other test uses the script's ports, and reserves them until the result is disposed.
     /// </summary>
     public static async Task<FileStream> TakeTurnAsync()
     {

@@ -47,11 +47,11 @@ public sealed class SecurityPageTests : IAsyncDisposable
         _node.Process.Output.ShouldNotContain("warn:");
     }
 
-    /// <summary>The page's scripts, one after the other.</summary>
+    /// <summary>Returns the page's scripts, concatenated.</summary>
     private static string Scripts() => string.Concat(
         Page.Split("```bash\n").Skip(1).Select(part => part[..part.IndexOf("```", StringComparison.Ordinal)]));
 
-    /// <summary>The commands among shown answers that begin so.</summary>
+    /// <summary>Returns the commands of the page's console blocks that begin with <paramref name="start"/>.</summary>
     private static string[] Lines(string start) =>
     [
         .. from line in Page.Split('\n')

@@ -2,12 +2,14 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>A command of a page, and what the page shows of its answer.</summary>
-/// <param name="Line">What a reader types; several lines if it is a script.</param>
-/// <param name="Answer">Lines of the answer, perhaps not all.</param>
+/// <summary>A command on a documentation page, and the output that the page shows for it.</summary>
+/// <param name="Line">The command, or several lines if it is a script.</param>
+/// <param name="Answer">The lines of output that the page shows, which may be a subset.</param>
 internal sealed partial record ShownCommand(string Line, string[] Answer)
 {
-    /// <summary>The commands of a page in their order: lines after "$ " of a console, and whole scripts.</summary>
+    /// <summary>
+    /// Returns a page's commands in order: the lines after "$ " in console blocks, and whole scripts.
+    /// </summary>
     public static ShownCommand[] In(string text) =>
     [
         .. from block in Blocks().Matches(text)
@@ -17,7 +19,10 @@ internal sealed partial record ShownCommand(string Line, string[] Answer)
            select command,
     ];
 
-    /// <summary>Each line shown is there; … stands for anything, a long number or a time for any other.</summary>
+    /// <summary>
+    /// Checks that the output contains each expected line. "…" matches any text, and a long number or a time matches
+    /// any other.
+    /// </summary>
     public void ShouldHaveAnswered(string answer)
     {
         string[] lines = answer.ReplaceLineEndings("\n").Split('\n');

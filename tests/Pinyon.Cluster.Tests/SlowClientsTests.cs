@@ -9,7 +9,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
     private const int Clients = 10_000;
 
     /// <summary>
-    /// An open connection takes about 13 KB; one that was ended leaves as much in pools and garbage for a while.
+    /// An open connection uses about 13 KB. A closed one leaves as much in pools and garbage for a while.
     /// </summary>
     private const long BytesPerClient = 40 << 10;
 
@@ -61,7 +61,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
         private readonly List<Socket> _sockets = [];
 
         /// <summary>
-        /// Connects them all; completes when the node has accepted each, and closed those beyond the limit.
+        /// Connects all clients. Completes when the node has accepted them and closed those beyond the limit.
         /// </summary>
         public static async Task<SlowClients> ConnectAsync(ServerNode node, int count, int limit)
         {

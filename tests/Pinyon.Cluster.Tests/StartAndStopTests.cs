@@ -92,7 +92,7 @@ public sealed class StartAndStopTests
         await using var server = ServerNode.Run(
             "--name", "me", "--http", $"{Ports.Next()}", "--peer-listen", $"{peerPort}", "--memory", "16MB",
             "--join", $"{silent.LocalEndpoint}");
-        while (!await IsOpenAsync(peerPort))   // then it waits for an answer
+        while (!await IsOpenAsync(peerPort)) // once the port is open, the node waits for a reply
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System, cancellationToken);
         }

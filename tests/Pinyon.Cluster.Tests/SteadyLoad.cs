@@ -4,9 +4,9 @@ using System.Text;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Gets, sets and deletes at a steady rate, whatever becomes of those before.</summary>
-/// <param name="nodes">The nodes that are asked, in turn.</param>
-/// <param name="perSecond">Requests a second.</param>
+/// <summary>Sends gets, sets and deletes at a constant rate, without waiting for earlier responses.</summary>
+/// <param name="nodes">The nodes that receive the requests, in round-robin order.</param>
+/// <param name="perSecond">The number of requests per second.</param>
 internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond) : IDisposable
 {
     /// <summary>A prime, so that each key meets every node and operation.</summary>
@@ -25,15 +25,17 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
     /// <summary>Keys that were set once, and acknowledged.</summary>
     public IEnumerable<string> Kept => _kept.Keys;
 
-    /// <summary>Completes when the present run has had the answers of a second.</summary>
+    /// <summary>Completes when the current run has received one second's worth of responses.</summary>
     public Task UnderWay => _underWay.Task;
 
     public void Dispose() => _client.Dispose();
 
-    /// <summary>Asks until the time is over, and waits for all answers.</summary>
+    /// <summary>Sends requests for the given time, and waits for all responses.</summary>
     public Task<Report> RunAsync(TimeSpan time) => RunWhileAsync(elapsed => elapsed < time);
 
-    /// <summary>Asks during a change and for the second of a lease after it, and waits for all answers.</summary>
+    /// <summary>
+    /// Sends requests during a change and for one more second (a read lease), and waits for all responses.
+    /// </summary>
     public async Task<Report> RunDuringAsync(Func<Task> change)
     {
         Task changing = ChangeAsync();
@@ -102,12 +104,13 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
         return answer;
     }
 
-    /// <param name="Took">From sending to the whole answer.</param>
-    /// <param name="Fault">Why it failed; null = it did not.</param>
+    /// <summary>The result of one request.</summary>
+    /// <param name="Took">The time from sending the request to receiving the whole response.</param>
+    /// <param name="Fault">The reason for the failure, or null on success.</param>
     internal sealed record Sample(TimeSpan Took, string? Fault);
 
-    /// <summary>What became of the requests of a run.</summary>
-    /// <param name="Samples">From the fastest to the slowest.</param>
+    /// <summary>The results of a run.</summary>
+    /// <param name="Samples">The requests, from fastest to slowest.</param>
     internal sealed record Report(IReadOnlyList<Sample> Samples)
     {
         public IEnumerable<Sample> Failed => Samples.Where(sample => sample.Fault is not null);

@@ -1,6 +1,6 @@
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>A cluster of three nodes for all tests of a class, which leave it as well as they find it.</summary>
+/// <summary>A three-node cluster that the tests of a class share. Each test must leave it healthy.</summary>
 public sealed class ThreeNodes : IAsyncLifetime
 {
     internal LocalCluster Cluster { get; private set; } = null!;

@@ -28,7 +28,7 @@ public sealed class TokenTests : IAsyncLifetime
         ("DELETE", "_geecache/default/key", "write"),
         ("GET", "statz", "admin"),
         ("GET", "explainz/default/key", "admin"),
-        ("GET", "leavez", "admin"),   // which it refuses, as it is no POST
+        ("GET", "leavez", "admin"), // rejected, because the method is not POST
         ("GET", "healthz", null),
         ("GET", "healthz/live", null),
         ("GET", "ui/", null),

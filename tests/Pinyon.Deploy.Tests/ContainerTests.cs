@@ -1,6 +1,8 @@
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>The image and the Compose files, by Docker's own clients. These tests share the ports from 9527.</summary>
+/// <summary>
+/// Tests the image and the Compose files with Docker's own clients. These tests share the ports from 9527 up.
+/// </summary>
 [Collection(Engine.InTurn)]
 public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IAsyncDisposable
 {
@@ -9,7 +11,9 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     /// <summary>The other two sections have tests of their own.</summary>
     public static TheoryData<string> Titles => [.. DeployPage.Sections.Keys.Except(["Kubernetes", "systemd"])];
 
-    /// <summary>Shows the logs of what a test has left, and frees the ports for the next one.</summary>
+    /// <summary>
+    /// Prints the logs of the containers that a test left running, and frees the ports for the next test.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (_shell is null) return;

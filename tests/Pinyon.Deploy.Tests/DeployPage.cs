@@ -2,7 +2,7 @@ using Pinyon.Cluster.Tests;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>docs/guide/deploy.md, whose commands are typed as they stand there.</summary>
+/// <summary>Runs the commands of docs/guide/deploy.md unchanged.</summary>
 internal static class DeployPage
 {
     private const string Mark = "@@";
@@ -14,12 +14,14 @@ internal static class DeployPage
             .Where(section => section.Commands.Length > 0)
             .ToDictionary();
 
-    /// <summary>Every command of a section succeeds, and answers as shown. Returns all output.</summary>
+    /// <summary>
+    /// Runs the commands of a section, checks that each succeeds with the documented output, and returns all output.
+    /// </summary>
     public static async Task<string> TypeAsync(this Shell shell, string title)
     {
         ShownCommand[] commands = Sections[title];
 
-        // What runs in the background has a terminal of its own, and what curl says of its progress has none.
+        // Hides the output of background commands and curl's progress meter.
         string output = await shell.RunAsync("curl() { command curl --no-progress-meter \"$@\"; }\n" + string.Concat(
             from command in commands
             let line = command.Line.EndsWith('&') ? $"{{ {command.Line} }} &>/run/terminal" : command.Line

@@ -12,7 +12,7 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>Tests with time limits must not run beside a compilation or the start of another system.</summary>
     public const string InTurn = "one at a time";
 
-    // The engine runs until it can lock this file, so it also ends when this process is killed.
+    // The engine runs until it can lock this file, so it also exits when this process is killed.
     private readonly FileStream _life = File.Create(Path.GetTempFileName(), 1, FileOptions.DeleteOnClose);
     private readonly Lazy<Task<Shell>> _shell;
     private RunningProcess? _process;
@@ -27,7 +27,9 @@ public sealed class Engine : IAsyncDisposable
         await _process.DisposeAsync();
     }
 
-    /// <summary>A shell beside the engine; skips the test if the engine or one of these programs cannot run.</summary>
+    /// <summary>
+    /// Returns a shell in the engine's namespaces. Skips the test if the engine or one of the programs cannot run.
+    /// </summary>
     internal Task<Shell> EnterAsync(params string[] programs)
     {
         Tier.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "Podman needs root on Linux.");

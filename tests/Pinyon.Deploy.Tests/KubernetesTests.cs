@@ -2,7 +2,8 @@ using System.Text.Json.Nodes;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>The chart and the manifests: a real API server takes them, and podman runs the pods that it has stored.
+/// <summary>
+/// Tests the Helm chart and the manifests: a real API server accepts them, and podman runs the stored pods.
 /// </summary>
 [Collection(Engine.InTurn)]
 public sealed class KubernetesTests(Engine engine)
@@ -62,7 +63,7 @@ public sealed class KubernetesTests(Engine engine)
         found.ShouldBe("100");
     }
 
-    /// <summary>Does what a kubelet does with the template: its secret, its environment and its probes.</summary>
+    /// <summary>Starts a pod from the template as a kubelet would, with its secret, environment and probes.</summary>
     private static async Task StartPodAsync(Shell shell, JsonNode set, int number)
     {
         JsonNode pod = set["template"]!["spec"]!;

@@ -2,14 +2,14 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>Runs scripts of bash in the root of the repository.</summary>
-/// <param name="before">The command that starts bash elsewhere, such as in a container.</param>
-/// <param name="preparation">What runs before each script.</param>
+/// <summary>Runs bash scripts in the repository root.</summary>
+/// <param name="before">The command prefix that starts bash elsewhere, such as in a container.</param>
+/// <param name="preparation">The commands that run before each script.</param>
 internal sealed class Shell(string[] before, string preparation)
 {
     public static string Root { get; } = FindRoot(AppContext.BaseDirectory);
 
-    /// <summary>On this machine, without the variables that the runner has set for its own build.</summary>
+    /// <summary>A shell on this machine, without the variables that the test runner set for its own build.</summary>
     public static Shell Local { get; } =
         new([], $"unset MSBuildExtensionsPath MSBuildSDKsPath MSBUILD_EXE_PATH; cd {Quote(Root)}");
 
@@ -21,7 +21,7 @@ internal sealed class Shell(string[] before, string preparation)
         foreach (string program in programs) Tier.RequireProgram(program);
     }
 
-    /// <summary>A shell in a container of this one's engine, where the user is root already.</summary>
+    /// <summary>Returns a root shell in a container of this shell's engine.</summary>
     public Shell In(string container) => new(
         [.. before, "bash", "-c", $"{preparation}; exec podman exec {container} \"$@\"", "-"], "sudo() { \"$@\"; }");
 

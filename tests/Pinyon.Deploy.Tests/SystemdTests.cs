@@ -3,7 +3,9 @@ using System.Text;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>The unit under a real systemd, and what a node sends to its socket.</summary>
+/// <summary>
+/// Tests the unit file under a real systemd, and the notifications that a node sends to the notify socket.
+/// </summary>
 [Collection(Engine.InTurn)]
 public sealed class SystemdTests(Engine engine)
 {

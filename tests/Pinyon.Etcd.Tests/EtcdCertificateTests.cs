@@ -2,7 +2,7 @@ using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>An etcd that knows its clients by certificates, and is known by its own.</summary>
+/// <summary>Tests an etcd that requires mutual TLS.</summary>
 public sealed class EtcdCertificateTests : IAsyncLifetime
 {
     private readonly EtcdCertificates _certificates = new();

@@ -37,9 +37,11 @@ internal sealed class EtcdCertificates : IDisposable
 
     public string[] ForControl() => ["--cacert", Authority, "--cert", ClientCertificate, "--key", ClientKey];
 
-    /// <summary>Writes a certificate and its key in place of the last ones.</summary>
-    /// <param name="name">Whose they are: <c>server</c> or <c>client</c>.</param>
-    /// <param name="left">When it expires, from now; negative: it has expired.</param>
+    /// <summary>Writes a certificate and its key, replacing the previous ones.</summary>
+    /// <param name="name">The subject: <c>server</c> or <c>client</c>.</param>
+    /// <param name="left">
+    /// The time until the certificate expires. A negative value creates an expired certificate.
+    /// </param>
     public void Write(string name, TimeSpan left)
     {
         using var key = RSA.Create(2048);

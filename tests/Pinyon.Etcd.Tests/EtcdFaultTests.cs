@@ -2,7 +2,7 @@ using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>An etcd of three members that loses one, its leader or all of them.</summary>
+/// <summary>Tests a three-member etcd cluster that loses one member, its leader or all members.</summary>
 public sealed class EtcdFaultTests : IAsyncLifetime
 {
     private readonly EtcdMembers _members = new();
@@ -44,7 +44,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
 
         Signals.Freeze(leader.Id);
 
-        // The others have let the lease of a member that never renews it expire.
+        // By now the other etcd members would have expired an etcd lease that was not renewed.
         (await ShowsAsync(a, "a", "b")).Members.ShouldBe(before.Members);
         (await ShowsAsync(b, "a", "b")).Members.ShouldBe(before.Members);
         Signals.Thaw(leader.Id);
@@ -91,7 +91,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
         await _etcd[0].KillAsync();
         await _etcd[1].KillAsync();
 
-        // It answers pings, but what it says of the members may be old for as long as it is cut off.
+        // The isolated endpoint replies to pings, but its member list may be stale for as long as it is isolated.
         (await _members.Log.WaitForAsync("Watching the members failed")).ShouldContain("no leader");
     }
 

@@ -3,7 +3,7 @@ using Pinyon.Membership;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>Members that find each other through a real etcd, in this process, and what is seen of them.</summary>
+/// <summary>Starts and observes in-process members that discover each other through a real etcd.</summary>
 internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -11,7 +11,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     private readonly ConcurrentDictionary<HostPort, Member> _living = [];
     private readonly List<EtcdMembership> _started = [];
 
-    /// <summary>What they warn of.</summary>
+    /// <summary>The warnings that the members log.</summary>
     public WarningLog Log { get; } = new();
 
     public static string KeyOf(string name) => $"/pinyon/pinyon/members/{name}";
@@ -19,13 +19,13 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
         new(_living.GetValueOrDefault(address));
 
-    /// <summary>From now on this member answers when it is asked directly.</summary>
+    /// <summary>Makes a member reply to direct probes from now on.</summary>
     public void Live(Member member) => _living[member.Address] = member;
 
     public EtcdMembership Join(string name, params Uri[] endpoints) =>
         Join(name, new EtcdOptions { Endpoints = endpoints, LeaseTime = TimeSpan.FromSeconds(2) });
 
-    /// <summary>Starts a member that answers when it is asked.</summary>
+    /// <summary>Starts a member that replies to probes.</summary>
     public EtcdMembership Join(string name, EtcdOptions options, TimeProvider? time = null)
     {
         var source = new EtcdMembership(new Member(name, $"{name}.test:7946"), options, this, Log, time);
@@ -34,7 +34,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
         return source;
     }
 
-    /// <summary>Waits until a member sees these, all of them alive.</summary>
+    /// <summary>Waits until a membership provider lists the named members, all alive.</summary>
     public static Task<MembershipSnapshot> ShowsAsync(EtcdMembership source, params string[] names) =>
         ShowsAsync(source, members => members.All(member => member.State is MemberState.Alive)
             && members.Select(member => member.Name).SequenceEqual(names));

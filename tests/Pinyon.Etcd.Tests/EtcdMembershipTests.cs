@@ -4,7 +4,9 @@ using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>The conformance kit over a real etcd, and what becomes of members that it drops.</summary>
+/// <summary>
+/// Runs the membership conformance tests against a real etcd, and tests members whose registration etcd drops.
+/// </summary>
 public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
 {
     private readonly EtcdMembers _members = new();

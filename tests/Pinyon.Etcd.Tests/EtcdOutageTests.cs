@@ -2,7 +2,7 @@ using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>An etcd that is gone for a while, and addresses at which there is none.</summary>
+/// <summary>Tests etcd outages and unreachable etcd endpoints.</summary>
 public sealed class EtcdOutageTests : IAsyncLifetime
 {
     private readonly EtcdMembers _members = new();
@@ -40,10 +40,10 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     public async Task Etcd_ThatIsFull_IsSaidInTheLogOnce()
     {
         await _etcd.KillAsync();
-        await _etcd.RestartAsync("--quota-backend-bytes", "1");   // it answers, and refuses to write
+        await _etcd.RestartAsync("--quota-backend-bytes", "1"); // etcd now serves reads but rejects writes
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
 
-        await a.JoinAsync(TestContext.Current.CancellationToken);   // goes on alone after a while
+        await a.JoinAsync(TestContext.Current.CancellationToken); // continues alone after a timeout
 
         IReadOnlyList<string> warnings = _members.Log.Take();
         warnings.Count(warning => warning.Contains("space exceeded")).ShouldBe(1, string.Join('\n', warnings));
@@ -74,6 +74,6 @@ public sealed class EtcdOutageTests : IAsyncLifetime
 
         foreach (EtcdMembership other in others) await other.LeaveAsync();
 
-        await ShowsAsync(a, "a");   // they answer, so they would be suspect if their entries had expired
+        await ShowsAsync(a, "a"); // they reply to probes, so they would be suspect if their registrations had expired
     }
 }

@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>A real etcd, alone or one of several, and what <c>etcdctl</c> does to it.</summary>
+/// <summary>A real etcd process, standalone or in a cluster, which is controlled with <c>etcdctl</c>.</summary>
 internal sealed class EtcdServer : IAsyncDisposable
 {
     private const string Program = "/usr/bin/etcd";
@@ -28,11 +28,11 @@ internal sealed class EtcdServer : IAsyncDisposable
 
     public int Id => _process!.Id;
 
-    /// <summary>Starts it and waits until it answers.</summary>
+    /// <summary>Starts a standalone etcd and waits until it responds.</summary>
     public static async Task<EtcdServer> StartAsync(EtcdCertificates? certificates = null) =>
         (await StartAsync(1, certificates))[0];
 
-    /// <summary>Starts an etcd of several members and waits until all answer.</summary>
+    /// <summary>Starts an etcd cluster and waits until all of its members respond.</summary>
     public static async Task<EtcdServer[]> StartAsync(int count, EtcdCertificates? certificates = null)
     {
         Tier.RequireProgram(Program);
@@ -46,25 +46,25 @@ internal sealed class EtcdServer : IAsyncDisposable
         return servers;
     }
 
-    /// <summary>Kills it; its data stay.</summary>
+    /// <summary>Kills the process. Its data is retained.</summary>
     public async ValueTask KillAsync()
     {
         if (_process is not null) await _process.DisposeAsync();
         _process = null;
     }
 
-    /// <summary>Starts it again after <see cref="KillAsync"/>.</summary>
-    /// <param name="options">Further ones than before.</param>
+    /// <summary>Restarts the process after <see cref="KillAsync"/>.</summary>
+    /// <param name="options">Additional command-line arguments.</param>
     public async Task RestartAsync(params string[] options)
     {
         _process = RunningProcess.Start(Program, [.. _arguments, .. options]);
         await ControlAsync("get", "ready");
     }
 
-    /// <summary>Runs <c>etcdctl</c>, which waits until the server answers.</summary>
+    /// <summary>Runs <c>etcdctl</c>, and retries until the server responds.</summary>
     public async Task<string> ControlAsync(params string[] arguments)
     {
-        // It gives up when nothing listens yet.
+        // etcdctl fails if the server is not listening yet.
         for (int attempt = 0; ; attempt++)
         {
             await using var control = RunningProcess.Start("/usr/bin/env",
@@ -74,14 +74,14 @@ internal sealed class EtcdServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Has it forget all that was before now.</summary>
+    /// <summary>Compacts all revisions before the current one.</summary>
     public async Task CompactAsync()
     {
         using var answer = JsonDocument.Parse(await ControlAsync("get", "x", "--write-out", "json"));
         await ControlAsync("compact", $"{answer.RootElement.GetProperty("header").GetProperty("revision")}");
     }
 
-    /// <summary>Whether it leads the others.</summary>
+    /// <summary>Returns whether this etcd member is the leader.</summary>
     public async Task<bool> LeadsAsync()
     {
         using var answer = JsonDocument.Parse(await ControlAsync("endpoint", "status", "--write-out", "json"));

@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>Entries that others wrote, and options that cannot be.</summary>
+/// <summary>Tests member registrations that other programs wrote, and invalid options.</summary>
 [Trait("Tier", "fast")]
 public sealed class MemberEntriesTests
 {
@@ -18,7 +18,7 @@ public sealed class MemberEntriesTests
     public void Entry_ThatIsNoMember_IsNone(string value) =>
         MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8(value)).ShouldBeNull();
 
-    // Only a node's own doubt makes a member suspect, and only that doubt removes a suspect.
+    // Suspicion is local to each node. A member that was read as suspect from etcd would never be removed.
     [Fact]
     public void Entry_ThatSaysSuspect_IsAlive() =>
         MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))

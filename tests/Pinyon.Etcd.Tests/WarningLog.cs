@@ -3,17 +3,19 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Etcd.Tests;
 
-/// <summary>Warnings, and what is worse, in their order.</summary>
+/// <summary>Records warnings and errors in order.</summary>
 internal sealed class WarningLog : ILoggerFactory, ILogger
 {
     private readonly Channel<string> _warnings = Channel.CreateUnbounded<string>();
 
-    /// <summary>Whether it throws after each line.</summary>
+    /// <summary>Whether the logger throws after recording each line.</summary>
     public bool IsBroken { get; set; }
 
     public ILogger CreateLogger(string categoryName) => this;
 
-    /// <summary>Takes warnings up to the next one that begins so.</summary>
+    /// <summary>
+    /// Consumes warnings up to the next one that starts with <paramref name="begin"/>, and returns that warning.
+    /// </summary>
     public async Task<string> WaitForAsync(string begin)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
@@ -25,7 +27,7 @@ internal sealed class WarningLog : ILoggerFactory, ILogger
         }
     }
 
-    /// <summary>Takes all that there are now.</summary>
+    /// <summary>Removes and returns all recorded warnings.</summary>
     public IReadOnlyList<string> Take()
     {
         List<string> taken = [];

@@ -1,6 +1,6 @@
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Clients that take every file descriptor that a node will give them.</summary>
+/// <summary>Tests clients that try to exhaust a node's file descriptors.</summary>
 public sealed class DescriptorTests
 {
     private const int MaxDescriptors = 1_024;

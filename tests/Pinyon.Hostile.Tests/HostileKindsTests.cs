@@ -6,9 +6,9 @@ namespace Pinyon.Hostile.Tests;
 /// <summary>Each kind of hostile connection of the benchmark, against a real node, while others use it.</summary>
 public sealed class HostileKindsTests(ITestOutputHelper output)
 {
-    private const int Connections = 1_200;   // more than the port of members takes of a kind
+    private const int Connections = 1_200; // more than the peer port accepts of any one kind
 
-    // --memory, --max-in-flight, 64 MB of frames and replies on lanes, and the idle process
+    // --memory, --max-in-flight, 64 MB of frames and replies on peer connections, and the idle process
     private const long MostMemory = (256 + 128 + 64 + 64) << 20;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -51,7 +51,8 @@ public sealed class HttpRequestTests
         for (int i = 0; i < 12; i++)
         {
             (await cluster.PostAsync(cluster.Nodes[0], body)).StatusCode.ShouldBe(HttpStatusCode.BadRequest);
-            cluster.Nodes[0].Process.PrivateMemory().ShouldBeLessThan((128 + 64 + 128) << 20);   // P4
+            // the bounded-memory guarantee
+            cluster.Nodes[0].Process.PrivateMemory().ShouldBeLessThan((128 + 64 + 128) << 20);
         }
     }
 

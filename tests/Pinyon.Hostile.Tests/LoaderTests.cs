@@ -3,7 +3,7 @@ using System.Net;
 
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Places that values are loaded from, and what may stand there.</summary>
+/// <summary>Tests origins that contain unexpected kinds of files.</summary>
 public sealed class LoaderTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-hostile-");

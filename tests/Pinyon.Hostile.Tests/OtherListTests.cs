@@ -14,7 +14,7 @@ public sealed class OtherListTests
         await Task.WhenAll(one.StartAsync([one, two]), two.StartAsync(nodes), three.StartAsync(nodes));
         using var client = new HttpClient();
 
-        // Only the odd one has clients: it learns of the others' ring from their answers.
+        // Only the node with the shorter list has clients. It detects the ring mismatch from the other nodes' replies.
         const string Warning = "Other nodes have been using a different member list for more than 10 s";
         Task said = Task.WhenAll(
             one.Process.LineAsync(Warning, cancellation), two.Process.LineAsync(Warning, cancellation));

@@ -18,7 +18,7 @@ internal sealed class RawClient : IDisposable
     {
         var client = new RawClient();
         await client._client.ConnectAsync(IPAddress.Loopback, port, Cancellation);
-        client._stream = client._client.GetStream();   // not to be had any more once a half is closed
+        client._stream = client._client.GetStream(); // GetStream fails after a half-close
         return client;
     }
 
@@ -29,14 +29,14 @@ internal sealed class RawClient : IDisposable
     /// <summary>Closes the sending half, as <c>nc -N</c> does at the end of its input.</summary>
     public void EndSending() => _client.Client.Shutdown(SocketShutdown.Send);
 
-    /// <summary>The first line that comes; drops what came with it.</summary>
+    /// <summary>Returns the first line received, and discards any data received with it.</summary>
     public async Task<string> ReadLineAsync()
     {
         using var reader = new StreamReader(_stream, Encoding.Latin1, leaveOpen: true);
         return await reader.ReadLineAsync(Cancellation) ?? "";
     }
 
-    /// <summary>Everything that comes until the node hangs up.</summary>
+    /// <summary>Returns everything received until the node closes the connection.</summary>
     public async Task<string> ReadToEndAsync()
     {
         var answer = new MemoryStream();
@@ -46,7 +46,7 @@ internal sealed class RawClient : IDisposable
         }
         catch (IOException)
         {
-            // A node that refuses a request without reading all of it resets the connection after its answer.
+            // A node that rejects a request without reading all of it resets the connection after the response.
         }
 
         return Encoding.UTF8.GetString(answer.ToArray());

@@ -3,12 +3,14 @@ using Pinyon.Load.Hostile;
 
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Clients that ask for long values and do not read them.</summary>
+/// <summary>Tests clients that request large values and do not read them.</summary>
 public sealed class SlowReaderTests
 {
     private const int Megabyte = 1 << 20;
 
-    /// <summary>Less than a client may take for these values, so no read succeeds because another was ended.
+    /// <summary>
+    /// Shorter than the time that a client is allowed for these values, so no read succeeds merely because a slow
+    /// client was disconnected.
     /// </summary>
     private const string Patience = "8s";
 
@@ -19,7 +21,7 @@ public sealed class SlowReaderTests
     [InlineData(1)]
     public async Task LongValues_ThatSlowClientsHold_KeepNobodyFromReadingOthers(int asked)
     {
-        // A node of 64 MB lends 8 MB: two of these values, and the third has to wait for one of them.
+        // A 64 MB node pins at most 8 MB, which is two of these values. The third must wait for one of them.
         const int Values = 5;
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--memory", "64MB", "--request-timeout", Patience);

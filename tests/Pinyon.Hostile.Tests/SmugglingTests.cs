@@ -2,7 +2,10 @@ using System.Net;
 
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Requests whose end a proxy may see elsewhere than the node, on the paths of every dialect.</summary>
+/// <summary>
+/// Tests request smuggling on the paths of every compatibility API: requests whose length a proxy and the node could
+/// parse differently.
+/// </summary>
 public sealed class SmugglingTests
 {
     private const string Hidden = "GET /api/set?key=smuggled&value=1&expire=1 HTTP/1.1\r\nHost: a\r\n\r\n";
@@ -43,7 +46,7 @@ public sealed class SmugglingTests
         }
 
         node.Process.Output.ShouldNotContain(" fail: ");
-        await AskAsync(node, $"GET /a HTTP/1.1\r\nHost: a\r\n\r\n{Hidden}");   // behind another one, it does run
+        await AskAsync(node, $"GET /a HTTP/1.1\r\nHost: a\r\n\r\n{Hidden}"); // as a pipelined request, it does run
         (await cluster.GetAsync(node, "smuggled")).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 

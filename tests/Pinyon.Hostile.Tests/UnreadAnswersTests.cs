@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Clients that send many short requests at once, and read no answer.</summary>
+/// <summary>Tests clients that pipeline many small requests and read no response.</summary>
 public sealed class UnreadAnswersTests : IDisposable
 {
     private const string Get = "GET /api?key=a HTTP/1.1\r\nHost: a\r\n";
@@ -15,7 +15,8 @@ public sealed class UnreadAnswersTests : IDisposable
 
     public void Dispose() => _clients.ForEach(client => client.Dispose());
 
-    // With each further request the answers end elsewhere: in the system's buffer, in the node's, or beyond both.
+    // Depending on the number of requests, the responses fit in the kernel's buffer, fit in the node's buffer, or
+    // overflow both.
     [Fact]
     public async Task Clients_ThatNeverRead_KeepNoOtherOutAndHoldNoSockets()
     {
@@ -34,7 +35,7 @@ public sealed class UnreadAnswersTests : IDisposable
             (await client.ReceiveAsync(new byte[1], Cancellation)).ShouldBe(1, $"after {requests} clients");
         }
 
-        // Some are still being closed; answers that are not read would keep theirs for a minute.
+        // Some sockets are still closing. Unread responses would hold their sockets for a minute.
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
         while (SocketsOf(node) > before + 16) await cluster.ClientCountsAsync(node).WaitAsync(limit.Token);
     }

@@ -5,7 +5,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>Disposing a peer ends its calls at once, wherever each of them waits.</summary>
+/// <summary>Checks that disposing a peer fails its calls immediately, at whatever stage they are waiting.</summary>
 public sealed class DisposedPeerTests : IAsyncLifetime
 {
     private const int Large = 900_000;
@@ -60,7 +60,8 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     public async Task Call_WhoseRequestWaitsForTheBudget_IsUnreachable()
     {
         using BudgetReservation all = _transport.Budgets.RequestsSent.TryReserve(Quarter)!;
-        PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);   // a single value would take nothing
+        // a single value would be streamed and use no budget
+        PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);
         Task<PeerReply> asked = AskAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
         await _time.WhenTimersAsync(2);
 
@@ -75,7 +76,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     {
         BudgetReservation all = _transport.Budgets.RepliesReceived.TryReserve(Quarter)!;
         Task<PeerReply> asked = AskAsync(PeerRequests.Get([1], [2]));
-        await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
+        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
         _peer.Dispose();
 

@@ -3,18 +3,18 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>Long values that are read in pieces from another member, over real connections.</summary>
-/// <remarks>They measure what the process allocates, so no other test runs meanwhile.</remarks>
+/// <summary>Tests large values that are streamed from another member over real connections.</summary>
+/// <remarks>The tests measure the allocations of the process, so they run alone.</remarks>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class LongValueTests : IAsyncDisposable
 {
     private const string Alone = "long values";
 
-    /// <summary>More than fits into the windows and buffers of a connection.</summary>
+    /// <summary>A value size that exceeds the flow-control windows and buffers of a connection.</summary>
     private const int Long = 12 << 20;
 
-    /// <summary>A group whose entries two members keep.</summary>
+    /// <summary>A group whose entries are stored on two members.</summary>
     private const string Replicated = "replicated";
 
     private static readonly Member A = new("a", "127.0.0.1:1");
@@ -84,9 +84,10 @@ public sealed class LongValueTests : IAsyncDisposable
         CacheKey key = Keys().First(key => node.GetOwner(key).Name == "a");
         byte[] value = new byte[Long];
         new Random(1).NextBytes(value);
-        await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);   // connections and pools are there
+        await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token); // warms up connections and pools
 
-        // Pools grow now and then: a copy of the value would be there each time.
+        // Repeats the write, because pools grow only occasionally, but a copy of the value would be allocated every
+        // time.
         const int Times = 5;
         long least = long.MaxValue;
         for (int i = 0; i < Times; i++)

@@ -7,7 +7,7 @@ using Pinyon.Peering.Tests.Identity;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>Asking an address which member is there.</summary>
+/// <summary>Tests the probe that identifies the member at an address.</summary>
 public sealed class MemberProbeTests : IPeerHandler
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

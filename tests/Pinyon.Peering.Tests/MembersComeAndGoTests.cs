@@ -4,7 +4,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>A member that joins and leaves again and again, over real connections, leaves nothing behind.</summary>
+/// <summary>Checks that a member that repeatedly joins and leaves over real connections leaks nothing.</summary>
 /// <remarks>Runs alone, because it measures the whole process and forces garbage collections.</remarks>
 [Collection(Alone)]
 [CollectionDefinition(Alone, DisableParallelization = true)]
@@ -12,13 +12,15 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
 {
     private const string Alone = "members come and go";
 
-    /// <summary>Each with a lane, its thread, and an HTTP/2 connection. Virtual time does a thousand
-    /// (<c>ViewPublisherTests</c>).</summary>
+    /// <summary>
+    /// The number of joins, each with a peer connection, its thread and an HTTP/2 connection. <c>ViewPublisherTests</c>
+    /// runs a thousand in virtual time.
+    /// </summary>
     private const int Rounds = 200;
 
     private const int TooLongForALane = 200_000;
 
-    /// <summary>The views of all rounds have 50 MB.</summary>
+    /// <summary>The allowed memory growth. Leaking the views of all rounds would cost 50 MB.</summary>
     private const long SomeMemory = 20 << 20;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -97,7 +99,10 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
         return _node.Views.RefreshAsync();
     }
 
-    /// <summary>One link stays, because the member says that it still has slots.</summary>
+    /// <summary>
+    /// Waits until the retired links are closed. One link stays open, because the member reports that it still has
+    /// slots.
+    /// </summary>
     private Task ClosedAsync() =>
         EventuallyAsync(() => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
 
@@ -117,7 +122,7 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
         return process.Threads.Count;
     }
 
-    /// <summary>A descriptor that is closed between the listing and the look has no link target.</summary>
+    /// <summary>Counts the open sockets. A descriptor that is closed after the listing has no link target.</summary>
     private static int Sockets() => Directory.GetFiles("/proc/self/fd")
         .Select(file => new FileInfo(file).LinkTarget ?? "")
         .Count(name => name.StartsWith("socket:", StringComparison.Ordinal));

@@ -10,8 +10,12 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>Large messages over a real connection take the message budget at both ends, wait, and return it.</summary>
-/// <remarks>They have several values: a single one is sent and received in pieces, and takes none.</remarks>
+/// <summary>
+/// Checks that large messages on a real connection reserve, wait for and release the message budget at both ends.
+/// </summary>
+/// <remarks>
+/// The messages have several values, because a single value is streamed in chunks and uses no budget.
+/// </remarks>
 public sealed class MessageBudgetsTests : IAsyncLifetime
 {
     private const int Large = 900_000;
@@ -50,7 +54,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>The length of a long message, and its first bytes.</summary>
+    /// <summary>The length prefix of a large message, followed by only its first bytes.</summary>
     private static byte[] HalfOfLarge
     {
         get
@@ -163,13 +167,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         await SetAsync("k");
         using BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
         Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, Token).AsTask();
-        await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
+        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
         _time.Advance(Long);
 
         (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
         all.Dispose();
-        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout);   // nothing has asked for it
+        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout); // the deferred reply was never fetched
         await ShouldBeEmptyAsync();
     }
 
@@ -180,7 +184,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
         using var leaving = new CancellationTokenSource();
         Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, leaving.Token).AsTask();
-        await _time.WhenTimersAsync(4);   // two of the lane, two of the fetch
+        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
         await leaving.CancelAsync();
 
@@ -188,7 +192,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         all.Dispose();
         _slow.Budgets.RepliesReceived.Statistics.ShouldBe(
             new BudgetStatistics { PeakBytes = 2 * Quarter, Waited = 1 });
-        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout);   // nothing has asked for it
+        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout); // the deferred reply was never fetched
         await ShouldBeEmptyAsync();
     }
 
@@ -346,7 +350,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         }
     }
 
-    /// <summary>The whole budget is free again at both ends, perhaps after a moment.</summary>
+    /// <summary>Waits until the whole budget is free again at both ends.</summary>
     private async Task ShouldBeEmptyAsync()
     {
         foreach (MessageBudgets budgets in new[] { _transport.Budgets, _slow.Budgets, Owners })

@@ -8,7 +8,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>What travels by lane and what in bulk, as the member sees it.</summary>
+/// <summary>Tests which requests use the peer connection and which use the bulk connection.</summary>
 public sealed class PeerTests : IDisposable
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
@@ -82,7 +82,7 @@ public sealed class PeerTests : IDisposable
         (await Should.ThrowAsync<PeerException>(asked)).Failure.ShouldBe(PeerFailure.Unreachable);
     }
 
-    /// <summary>Disposes the peer where nothing that it leaves for later runs, as on a busy machine.</summary>
+    /// <summary>Disposes the peer in a context that never runs posted work, to simulate a busy machine.</summary>
     private void DisposeWithoutThreads()
     {
         SynchronizationContext? before = SynchronizationContext.Current;

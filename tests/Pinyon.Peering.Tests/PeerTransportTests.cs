@@ -8,7 +8,9 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;
 
-/// <summary>The peer service over a real connection: what arrives, and how a failing member looks.</summary>
+/// <summary>
+/// Tests the transport over a real connection: the requests that arrive, and how a member's failures are reported.
+/// </summary>
 public sealed class PeerTransportTests : IAsyncLifetime
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
@@ -28,7 +30,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         await _host.DisposeAsync();
     }
 
-    // One member to which no link can be made would block every change of the members.
+    // If Connect threw for one member, every later membership change would fail.
     [Fact]
     public void Connect_ToAnyAddressThatOthersCanName_DoesNotThrow()
     {
@@ -88,7 +90,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         new Random(7).NextBytes(value);
         _handler.Answer = request => new PeerReply(
             1, 2, [.. request.Items.Select(item => new PeerResult(PeerStatus.Found, item.Value))]);
-        PeerRequest set = PeerRequests.Set("k"u8, value);   // a single value would be sent in pieces
+        PeerRequest set = PeerRequests.Set("k"u8, value); // a single value would be streamed in chunks
 
         PeerReply reply = await AskAsync(
             Connect(_host.Address.Port), set with { Items = [set.Items[0], new PeerItem("other")] });
@@ -185,7 +187,8 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
         PeerException fault = await FailAsync(Connect(web.Address.Port), PeerRequests.Get("k"u8));
 
-        // The server answers 400 and closes; if the reset overtakes its answer, all that is seen is a lost connection.
+        // The server responds with 400 and closes. If the reset arrives before the response, the client sees only a
+        // lost connection.
         fault.Failure.ShouldBeOneOf(PeerFailure.InvalidMessage, PeerFailure.Unreachable);
     }
 

@@ -1,10 +1,11 @@
 namespace Pinyon.Server.Tests;
 
-/// <summary>Pages under docs/ that are made from the code, whole or in part.</summary>
+/// <summary>Checks pages under docs/ that are wholly or partly generated from the code.</summary>
 internal static class GeneratedPage
 {
-    /// <param name="page">Its path under docs/.</param>
-    /// <param name="make">Makes what it should be of what it is.</param>
+    /// <summary>Checks that a committed page matches its generated text.</summary>
+    /// <param name="page">The page's path under docs/.</param>
+    /// <param name="make">Returns the expected text, given the current text.</param>
     public static void ShouldBeCurrent(string page, Func<string, string> make)
     {
         string path = Path.Combine(Root(), "docs", page);

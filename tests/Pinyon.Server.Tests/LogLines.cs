@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Server.Tests;
 
-/// <summary>Keeps what is logged.</summary>
+/// <summary>A logger that records its lines.</summary>
 internal sealed class LogLines : ILogger
 {
     public List<string> Lines { get; } = [];

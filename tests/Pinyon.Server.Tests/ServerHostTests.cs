@@ -11,7 +11,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests;
 
-/// <summary>What a node is built of, without a process of its own.</summary>
+/// <summary>Tests the server's host in the test process.</summary>
 public sealed class ServerHostTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-host-");

@@ -4,8 +4,8 @@ using Pinyon.TestKit;
 namespace Pinyon.Store.Tests;
 
 /// <summary>
-/// What a write says holds: a stored value can be read at once, and a refused one cost no other entry its place. It
-/// holds for every policy, every size, and every state that a store can be in.
+/// Checks that a write's result is true: a stored value is immediately readable, and a rejected write evicts nothing.
+/// This must hold for every policy, value size and store state.
 /// </summary>
 public sealed class AdmissionTests
 {
@@ -52,7 +52,7 @@ public sealed class AdmissionTests
         s.Entries.ShouldBe(s.Writes - s.Replaced - s.Removed - s.Expired - s.Evicted);
     }
 
-    /// <summary>The case that was reported: of six large values the default policy kept two.</summary>
+    /// <summary>Regression test: the default policy retained only two of six large values.</summary>
     [Theory]
     [MemberData(nameof(Policies))]
     public void Write_LargeValuesAfterALoopOfSmallOnes_AreAllReadable(EvictionPolicyKind policy)

@@ -3,7 +3,7 @@ using Pinyon.Store.Tests.Kit;
 namespace Pinyon.Store.Tests;
 
 /// <summary>
-/// The kit over a store with the default policy, but for the parts that count on the order in which LRU evicts.
+/// Runs the shared store tests with the default policy, except those that depend on LRU's eviction order.
 /// </summary>
 public static class DefaultPolicyTests
 {

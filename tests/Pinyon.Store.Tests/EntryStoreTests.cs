@@ -34,7 +34,7 @@ public sealed class EntryStoreTests
     [Fact]
     public void Write_BudgetOfSeveralRegions_IsReadBackFromEach()
     {
-        // Addresses only: the memory of 40 GiB is never touched.
+        // Only address space is reserved. The 40 GiB are never touched.
         var options = new StoreOptions { BudgetBytes = 40L << 30, Eviction = EvictionPolicyKind.Lru };
         ShardPlanner.GetShardCount(options, cores: 1).ShouldBe(4);
         using var store = new EntryStore(options, shardCount: 4);

@@ -4,7 +4,7 @@ using Pinyon.Store.Tests.Kit;
 namespace Pinyon.Store.Tests;
 
 /// <summary>
-/// Changing sizes over a long run break neither the budget nor lose a noticeable part of the entries.
+/// Checks that changing value sizes over a long run neither exceeds the budget nor loses many entries.
 /// </summary>
 public sealed class FragmentationTests(ITestOutputHelper output)
 {
@@ -35,7 +35,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
     [Fact]
     public void Write_LargeValuesIntoAStoreOfSmallOnes_FindsWholePages()
     {
-        // lru, because it never lets go of what was just read: other policies may prefer the small ones.
+        // Uses LRU, which never evicts the entry that was just read. Other policies may prefer the small entries.
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = EvictionPolicyKind.Lru };
         using var store = new EntryStore(options, shardCount: 1);
         FillUp(store, 20, 200);
@@ -49,7 +49,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
         store.CheckConsistency().ShouldBeEmpty();
     }
 
-    // As many as the store holds before it evicts, and a few more.
+    // Writes a few more entries than the store can hold.
     private static int FillUp(EntryStore store, int low, int high)
     {
         int number = 0;

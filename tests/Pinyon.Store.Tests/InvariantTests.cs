@@ -62,7 +62,7 @@ public sealed class InvariantTests
         store.Statistics.Evicted.ShouldBeGreaterThan(0);
     }
 
-    // Some keys need the long form, and some do not fit one slot.
+    // Some keys need the long encoding, and some do not fit in one block.
     private static byte[] KeyOf(int number)
     {
         byte[] key = new byte[(number % 50) switch { 0 => 3000, 1 => 300, _ => 8 }];

@@ -36,7 +36,7 @@ public sealed class KeyHashTests
         int[] counts = new int[Buckets];
         for (int i = 0; i < Keys; i++) counts[KeyHash.Compute(Encoding.UTF8.GetBytes($"user:{i}")) >> 56]++;
 
-        // Expected 256 each with a deviation of 16; eight of them leave chance no room.
+        // Each count has a mean of 256 and a standard deviation of 16. Eight deviations rule out chance.
         counts.ShouldAllBe(count => count > 256 - 128 && count < 256 + 128);
     }
 }

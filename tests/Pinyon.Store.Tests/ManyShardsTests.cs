@@ -2,7 +2,7 @@ using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests;
 
-/// <summary>The kit over a store with eight shards.</summary>
+/// <summary>Runs the shared store tests with eight shards.</summary>
 public static class ManyShardsTests
 {
     private static readonly StoreSetup Setup = new(ShardCount: 8, EvictionPolicyKind.Lru);

@@ -2,7 +2,7 @@ using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests;
 
-/// <summary>However many entries a store may hold, and however it is cut, it never holds one more.</summary>
+/// <summary>Checks that a store never exceeds its maximum entry count, for any limit and number of shards.</summary>
 public sealed class MaxEntriesTests
 {
     public static TheoryData<EvictionPolicyKind> Policies => [.. Enum.GetValues<EvictionPolicyKind>()];

@@ -2,7 +2,7 @@ using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests;
 
-/// <summary>The kit over a store with one shard.</summary>
+/// <summary>Runs the shared store tests with one shard.</summary>
 public static class OneShardTests
 {
     private static readonly StoreSetup Setup = new(ShardCount: 1, EvictionPolicyKind.Lru);

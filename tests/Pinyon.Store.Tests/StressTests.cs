@@ -117,7 +117,8 @@ public sealed class StressTests
         }
     }
 
-    // Sum of the bytes behind the head, then the key, then random bytes: a value of two writes shows.
+    // Writes a checksum of the bytes after the header, then the key, then random bytes, so that a torn value is
+    // detected.
     private static void Sign(Span<byte> value, int number, Random random)
     {
         random.NextBytes(value[HeadLength..]);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Drives a cluster as the users of SDCS do: every request to a random node, every answer checked.
+"""Drives a cluster as the users of SDCS do: every request to a random node, every response checked.
 
 usage: sdcs.py [--seed N] URL [URL ...]        for example: sdcs.py http://127.0.0.1:9527 http://127.0.0.1:9528
 
@@ -31,11 +31,11 @@ HARD_KEYS = [
 
 
 class Wrong(Exception):
-    """An answer that is not what SDCS answers."""
+    """A response that differs from the response of SDCS."""
 
 
 class Cluster:
-    """Any of the nodes, with a connection kept open to each."""
+    """The cluster's nodes, with one persistent connection to each."""
 
     def __init__(self, urls, chance):
         self.chance = chance

@@ -28,7 +28,7 @@ def is_ready(cluster, node):
 
 
 def until(condition):
-    """Counts the turns until the condition holds."""
+    """Counts the iterations until the condition holds."""
     end = time.monotonic() + PATIENCE
     for turn in itertools.count():
         if condition():

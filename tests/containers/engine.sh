@@ -3,8 +3,8 @@
 #
 #   engine.sh COMMAND...    runs the command beside an engine that has no image yet (images.sh makes them)
 #
-# Both have mounts, processes and a network of their own, and the storage is in memory. So they see nothing of the
-# machine's images and ports, and everything ends with the command.
+# The engine and the command share private mount, PID and network namespaces, and the storage is in memory. They
+# cannot see the machine's images and ports, and everything is removed when the command exits.
 set -euo pipefail
 
 if (($$ != 1)); then
@@ -38,7 +38,7 @@ events_logger = "file"
 network_backend = "netavark"
 TEXT
 
-# Nothing may lead a client to an engine or a cluster of the user.
+# Prevent clients from reaching the user's own container engine or Kubernetes cluster.
 unset "${!DOCKER_@}" "${!COMPOSE_@}" "${!CONTAINER@}" "${!HELM_@}" "${!XDG_@}"
 export DOCKER_HOST=unix:///run/docker.sock DOCKER_CONFIG=/run/docker-client KUBECONFIG=/run/kubeconfig
 export DOCKER_BUILDKIT=0 KUBECACHEDIR=/run/kube-cache TMPDIR=/var/tmp no_proxy='*'

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# Of the machine's units it gets only the journal: the others would set up hardware and the kernel.
+# Only the machine's journal units are included, because the others would set up hardware and the kernel.
 units=$(mktemp -d)
 cp /usr/lib/systemd/system/systemd-journald.{service,socket} "$units"
 for target in sysinit basic multi-user network-online; do

@@ -2,11 +2,9 @@ using Pinyon.Architecture.Tests.Dependencies;
 
 namespace Pinyon.Architecture.Tests.Cycles;
 
-/// <summary>
-/// Namespaces, and types of parent namespaces, each of which depends on the next and the last on the first.
-/// </summary>
-/// <param name="Nodes">The names in order, the alphabetically first one in front.</param>
-/// <param name="Arrows">One line for each arrow, with a place that makes it.</param>
+/// <summary>A dependency cycle: each node depends on the next, and the last node depends on the first.</summary>
+/// <param name="Nodes">The namespaces, or types of parent namespaces, starting with the alphabetically first.</param>
+/// <param name="Arrows">One line for each dependency, with a source location that causes it.</param>
 internal sealed record Circle(string[] Nodes, IReadOnlyList<string> Arrows)
 {
     public string Name => string.Join(" ► ", Nodes.Append(Nodes[0]));

@@ -2,11 +2,11 @@ using Pinyon.Architecture.Tests.Dependencies;
 
 namespace Pinyon.Architecture.Tests.Cycles;
 
-/// <summary>Finds circles between namespaces.</summary>
+/// <summary>Finds dependency cycles between namespaces.</summary>
 /// <remarks>
-/// A folder's types count as one, with one exception: in a namespace that has others below it, every type counts for
-/// itself. There the public face of a project stands beside its vocabulary. The face knows the rooms below, and the
-/// rooms know the vocabulary, which is no circle; a room that knows the face is one.
+/// A namespace is one node of the graph, unless it has child namespaces: then each of its types is a node. A root
+/// namespace contains both entry points and shared types. Entry points use the child folders, and the child folders use
+/// the shared types, which is not a cycle. A child folder that uses an entry point is a cycle.
 /// </remarks>
 internal sealed class CircleFinder
 {
@@ -27,7 +27,7 @@ internal sealed class CircleFinder
         }
     }
 
-    /// <summary>The shortest circle of each arrow that lies on one, without those that contain a smaller one.</summary>
+    /// <summary>Returns the shortest cycle through each dependency, except cycles that contain a smaller one.</summary>
     public static IReadOnlyList<Circle> Find(IReadOnlyCollection<Usage> usages)
     {
         IReadOnlyList<Circle> circles = new CircleFinder(usages).Find();
@@ -47,7 +47,9 @@ internal sealed class CircleFinder
            select same.First(),
     ];
 
-    /// <summary>Breadth first. The result leads from <paramref name="from"/> to <paramref name="to"/>.</summary>
+    /// <summary>
+    /// Returns the shortest path from <paramref name="from"/> to <paramref name="to"/>, by breadth-first search.
+    /// </summary>
     private List<string>? ShortestWay(string from, string to)
     {
         Dictionary<string, string?> reachedFrom = new(StringComparer.Ordinal) { [from] = null };

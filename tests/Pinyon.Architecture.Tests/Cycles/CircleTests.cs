@@ -3,7 +3,7 @@ using Pinyon.Architecture.Tests.Dependencies;
 
 namespace Pinyon.Architecture.Tests.Cycles;
 
-/// <summary>No namespaces of the product depend on each other in a circle.</summary>
+/// <summary>Checks that the namespaces under <c>src</c> have no dependency cycles.</summary>
 public sealed class CircleTests
 {
     [Fact]

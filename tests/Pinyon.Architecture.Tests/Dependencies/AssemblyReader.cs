@@ -15,7 +15,7 @@ internal sealed class AssemblyReader(PEReader image)
     private readonly MetadataReader _metadata = image.GetMetadataReader();
     private readonly TypeNames _names = new();
 
-    /// <summary>Every use of a type by one of another namespace or, in one namespace, by another type.</summary>
+    /// <summary>Returns every use of one Pinyon type by another.</summary>
     public static IReadOnlyList<Usage> Read(Stream assembly)
     {
         using PEReader image = new(assembly);
@@ -79,7 +79,9 @@ internal sealed class AssemblyReader(PEReader image)
     private static IEnumerable<TypeName> Names(MethodSignature<ImmutableArray<TypeName>> signature) =>
         signature.ParameterTypes.Prepend(signature.ReturnType).SelectMany(type => type);
 
-    /// <summary>The type that a token names or that declares the member it names, and the type arguments.</summary>
+    /// <summary>
+    /// Returns the type that a token refers to, or the declaring type of a member, and the type arguments.
+    /// </summary>
     private IEnumerable<TypeName> Names(EntityHandle handle) => handle.IsNil ? [] : handle.Kind switch
     {
         HandleKind.TypeDefinition => [TypeNames.Of(_metadata, (TypeDefinitionHandle)handle)],

@@ -2,7 +2,7 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>Arrows between the folders of a project, held by what the code really uses.</summary>
+/// <summary>Checks the code against the forbidden dependencies between the folders of a project.</summary>
 public sealed class FolderArrowTests
 {
     private const string Ring = "Pinyon.Routing.*";
@@ -10,7 +10,8 @@ public sealed class FolderArrowTests
     private const string Groups = "Pinyon";
     private const string Store = "Pinyon.Store.EntryStore";
 
-    // From the ground up: pages of memory, entries in them, three ways to find an entry, and what is built of these.
+    // The store's layers, lowest first: memory pages, the entries in them, three structures that find entries, and the
+    // types built on these.
     private static readonly string[] StoreRooms =
     [
         "Pinyon.Store.Pages.*", "Pinyon.Store.Entries.*", "Pinyon.Store.Index.*", "Pinyon.Store.Eviction.*",
@@ -20,7 +21,7 @@ public sealed class FolderArrowTests
 
     private static readonly FolderRule[] Rules =
     [
-        // The engine: rooms that stand on each other, each knowing only those before it in this list.
+        // The storage engine: each folder may use only the folders that precede it in the list of layers.
         new("Pinyon.Store.Pages", [Store, .. StoreRooms[1..]]),
         new("Pinyon.Store.Entries", [Store, .. StoreRooms[2..]]),
         new("Pinyon.Store.Index", [Store, .. StoreRooms[3..]]),
@@ -31,7 +32,7 @@ public sealed class FolderArrowTests
         new("Pinyon.Store.Removals", [Store, .. StoreRooms[8..]]),
         new("Pinyon.Store.Shards", [Store]),
 
-        // The library: the ring is a function of who the members are, not of who is alive or how they are reached.
+        // The core library: the ring depends only on the member list, not on liveness or transport.
         new("Pinyon.Routing",
             [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
@@ -40,7 +41,7 @@ public sealed class FolderArrowTests
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"], "Pinyon.Routing.MemberHash"),
         new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet"),
 
-        // The server: a front end knows the keyspace, and none knows another or what stands behind the keyspace.
+        // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
@@ -54,7 +55,7 @@ public sealed class FolderArrowTests
         new("Pinyon.Server.Configuration", ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*"]),
     ];
 
-    // The pages for operators are HTTP too: they know how requests are read and answered, and none of the dialects.
+    // The admin pages use the types that read HTTP requests and write responses, but no compatibility API.
     private static string[] HttpVocabulary =>
     [
         "Pinyon.Server.Http.Requests.GroupKeyPathParser", "Pinyon.Server.Http.Responses.HttpResponses",

@@ -1,6 +1,6 @@
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>Everything that the types of <c>src</c> depend on, as source and metadata together show it.</summary>
+/// <summary>The dependencies of all types under <c>src</c>, collected from both source code and metadata.</summary>
 internal static class ProductUsages
 {
     private static readonly Lazy<IReadOnlyList<Usage>> LazilyInSource =

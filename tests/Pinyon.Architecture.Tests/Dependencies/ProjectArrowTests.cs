@@ -1,6 +1,8 @@
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>Arrows between projects run only as drawn: Server ► AspNetCore ► Peering ► Pinyon ► Pinyon.Store.</summary>
+/// <summary>
+/// Checks that project references go only in this direction: Server ► AspNetCore ► Peering ► Pinyon ► Pinyon.Store.
+/// </summary>
 public sealed class ProjectArrowTests
 {
     private static readonly ProjectRule[] Rules =

@@ -1,13 +1,13 @@
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>What a project of <c>src</c> may build upon.</summary>
-/// <param name="Project">The project.</param>
-/// <param name="References">Projects it may name.</param>
-/// <param name="Packages">Packages it may name, besides the analyzers that every project gets.</param>
-/// <param name="Frameworks">Shared frameworks it may ask for.</param>
+/// <summary>The allowed references of a project under <c>src</c>.</summary>
+/// <param name="Project">The project's name.</param>
+/// <param name="References">The projects that it may reference.</param>
+/// <param name="Packages">The packages that it may reference, besides the analyzers that every project has.</param>
+/// <param name="Frameworks">The shared frameworks that it may reference.</param>
 internal sealed record ProjectRule(string Project, string[] References, string[] Packages, string[] Frameworks)
 {
-    /// <summary>Everything of the project that the rule does not grant, in sentences.</summary>
+    /// <summary>Returns a message for each reference of the project that this rule does not allow.</summary>
     public IEnumerable<string> Faults(ProjectFile project) =>
     [
         .. Beyond(project.References, References, "the project"),

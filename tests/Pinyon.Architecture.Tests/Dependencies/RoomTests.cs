@@ -251,6 +251,6 @@ public sealed class RoomTests
 
         string[] faults = [.. new RoomRule("Pinyon.A", granted).Faults([usage, usage])];
 
-        faults.ShouldBe(isFault ? ["Pinyon.A ► Pinyon.B: A.cs:1, Pinyon.A.One may not know Pinyon.B.Two"] : []);
+        faults.ShouldBe(isFault ? ["Pinyon.A ► Pinyon.B: A.cs:1, Pinyon.A.One may not use Pinyon.B.Two"] : []);
     }
 }

@@ -1,9 +1,9 @@
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>One place where code depends on another type of ours.</summary>
-/// <param name="Place">The file and the line, or the type where only metadata is known.</param>
-/// <param name="User">The type that depends on the other one.</param>
-/// <param name="Used">The type that it depends on.</param>
+/// <summary>One use of a Pinyon type by another type.</summary>
+/// <param name="Place">The file and line, or the using type if only metadata is available.</param>
+/// <param name="User">The type that has the dependency.</param>
+/// <param name="Used">The type that is used.</param>
 internal readonly record struct Usage(string Place, TypeName User, TypeName Used)
 {
     public string From => User.Namespace;
@@ -12,7 +12,7 @@ internal readonly record struct Usage(string Place, TypeName User, TypeName Used
 
     public string Type => Used.ToString();
 
-    /// <summary>Whether the used type is the one, or in the folder, that the pattern names.</summary>
+    /// <summary>Returns whether the used type matches a pattern that names a type or a folder.</summary>
     public bool IsOf(string pattern) =>
         pattern.EndsWith(".*", StringComparison.Ordinal)
             ? IsWithin(Namespace, pattern[..^2])

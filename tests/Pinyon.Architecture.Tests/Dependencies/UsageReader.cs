@@ -4,14 +4,14 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>Finds which of Pinyon's types a piece of code depends on, however it came by them.</summary>
+/// <summary>Finds the Pinyon types that source code depends on, including types that the code never names.</summary>
 internal static class UsageReader
 {
-    // A `using` line tells little: a qualified name needs none, `var` and a chain of calls name no type at all. So we
-    // ask the compiler twice: for every name, what it is bound to (a type, or a member and thereby its type), and for
-    // every expression, of which type its value is, down into type arguments and arrays.
+    // Using directives are not enough: a qualified name needs none, and `var` or a chain of calls names no type at all.
+    // So this class queries the semantic model for the symbol of every name (a type, or a member and its declaring
+    // type) and for the type of every expression, including type arguments and array elements.
 
-    /// <summary>Every use of a type that lives in another namespace of Pinyon's.</summary>
+    /// <summary>Returns every use of a type from another Pinyon namespace.</summary>
     public static IEnumerable<Usage> Read(CSharpCompilation compilation) => compilation.SyntaxTrees
         .AsParallel().AsOrdered()
         .SelectMany(tree => ReadFile(compilation.GetSemanticModel(tree)));
@@ -22,7 +22,7 @@ internal static class UsageReader
         {
             foreach (INamedTypeSymbol type in TypesBehind(node, model))
             {
-                // The argument that typeof(T<>) leaves open is a type of no namespace.
+                // The unbound type argument in typeof(T<>) has no namespace.
                 TypeName used = new(type.ContainingNamespace?.ToDisplayString() ?? "", type.Name);
                 if (used.IsOurs && UserOf(node) is var user && used.Namespace != user.Namespace)
                     yield return new Usage(SourceFile.PlaceOf(node), user, used);

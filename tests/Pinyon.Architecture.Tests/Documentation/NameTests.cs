@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.Architecture.Tests.Documentation;
 
-/// <summary>The types, members and files that a page names exist.</summary>
+/// <summary>Checks that the types, members and files that the documentation mentions exist.</summary>
 public sealed partial class NameTests
 {
-    /// <summary>Names of other systems, which pages quote too.</summary>
+    /// <summary>Names from other systems that the documentation mentions.</summary>
     private static readonly HashSet<string> Foreign =
     [
         // .NET
@@ -31,7 +31,7 @@ public sealed partial class NameTests
 
     private static readonly Lazy<OwnNames> Ours = new(() => new OwnNames(SourceTree.Current.Files));
 
-    // Decisions and the change log tell what was, by the names that it had.
+    // Decision records and the change log are excluded, because they use historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
         file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs"))
         && !file.IsUnder("docs/decisions") && file.Name != "CHANGELOG.md");

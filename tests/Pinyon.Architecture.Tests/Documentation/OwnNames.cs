@@ -23,18 +23,22 @@ internal sealed partial class OwnNames
         }
     }
 
-    /// <summary>Whether a word means something of ours; null if it does not look as if it should.</summary>
+    /// <summary>
+    /// Returns whether a word names a file, type or member of the repository, or null if it does not look like such a
+    /// name.
+    /// </summary>
     public bool? Means(string word) =>
         LooksLikePath(word) ? HasPath(word) : LooksLikeName(word) ? HasName(word) : null;
 
-    /// <summary>What comes before arguments and values.</summary>
+    /// <summary>Returns the leading name of a text, without arguments or values.</summary>
     public static string WordOf(string text) => FirstWord().Match(text).Groups["word"].Value;
 
     private static bool LooksLikePath(string word) => Files().IsMatch(word) || Folders().IsMatch(word);
 
     private static bool LooksLikeName(string word) => Name().IsMatch(word) || Field().IsMatch(word);
 
-    // From the root or from any folder; "Peering/Bulk" is src/Pinyon.Peering/Bulk, "Routing/KeySlot" a type's file.
+    // A path may start at any folder. "Peering/Bulk" matches src/Pinyon.Peering/Bulk, and "Routing/KeySlot" matches a
+    // type's file.
     private bool HasPath(string word)
     {
         string path = word.TrimEnd('/', '*', '.');
@@ -123,7 +127,7 @@ internal sealed partial class OwnNames
     [GeneratedRegex(@"^((src|tests|bench|docs)/[\w./*-]*|([A-Z][\w.]*/)+[\w.]*)$", RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Folders();
 
-    // A type or member has a small letter: GET and MB are neither.
+    // A type or member name contains a lowercase letter, so GET and MB do not match.
     [GeneratedRegex(@"^[A-Z][A-Za-z0-9]*[a-z]\w*(\.[A-Z]\w*)*$", RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Name();
 

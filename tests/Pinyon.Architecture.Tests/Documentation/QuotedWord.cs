@@ -2,12 +2,12 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.Architecture.Tests.Documentation;
 
-/// <summary>Something that a page shows as code.</summary>
-/// <param name="Place">The page and the line.</param>
-/// <param name="Text">What is shown, without the marks around it.</param>
+/// <summary>Text that a documentation page formats as code.</summary>
+/// <param name="Place">The page and line.</param>
+/// <param name="Text">The text, without the surrounding backticks.</param>
 internal readonly partial record struct QuotedWord(string Place, string Text)
 {
-    /// <summary>What stands between backticks, and in pictures each word that looks like a name.</summary>
+    /// <summary>Returns the text between backticks, and each word of a diagram that looks like a name.</summary>
     public static IEnumerable<QuotedWord> In(SourceFile page)
     {
         string? fence = null;
@@ -34,7 +34,8 @@ internal readonly partial record struct QuotedWord(string Place, string Text)
     [GeneratedRegex("`(?<text>[^`]+)`", RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Quoted();
 
-    // Http/SdcsApi, Loading/, OwnerCalls: a slash or more than one capital. A picture's plain words have neither.
+    // A name in a diagram has a slash or several capitals, such as Http/SdcsApi or Loading/. Ordinary words have
+    // neither.
     [GeneratedRegex(@"(?<![\w./-])(([A-Z]\w*/)+([A-Z]\w*)?|[A-Z][a-z0-9]+[A-Z]\w*)(?![\w./-])",
         RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Pictured();

@@ -22,7 +22,7 @@ public sealed class SampleTests
 
     private const string After = "} }";
 
-    /// <summary>What the Web SDK gives every file of a new application.</summary>
+    /// <summary>The implicit usings of the Web SDK.</summary>
     private const string GivenToPrograms = """
         global using System; global using System.Collections.Generic; global using System.IO;
         global using System.Linq; global using System.Net.Http; global using System.Net.Http.Json;
@@ -68,10 +68,10 @@ public sealed class SampleTests
     private static IEnumerable<string> SamplesOf(string text) =>
         text.Split("```csharp\n").Skip(1).Select(part => part[..part.IndexOf("```", StringComparison.Ordinal)]);
 
-    /// <summary>Such a sample stands beside the others of its page, which may use its types.</summary>
+    /// <summary>Returns whether a sample declares types, which the other samples of its page may use.</summary>
     private static bool DeclaresTypes(string sample) => sample.StartsWith("public ", StringComparison.Ordinal);
 
-    /// <summary>It is all of a Program.cs.</summary>
+    /// <summary>Returns whether a sample is a complete Program.cs.</summary>
     private static bool IsProgram(string sample) => sample.StartsWith("using ", StringComparison.Ordinal);
 
     private static IEnumerable<string> FaultsOf(string text) => FaultsOf(OutputKind.DynamicallyLinkedLibrary, text);

@@ -4,12 +4,14 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Pinyon.Architecture.Tests.Names;
 
-/// <summary>One type per file; the file carries the type's name, and the namespace is the folder.</summary>
+/// <summary>
+/// Checks that a file declares one type and is named after it, and that the namespace matches the folder.
+/// </summary>
 /// <remarks>
-/// A public type may be in the namespace <c>Pinyon</c> in any folder, so that users need one using directive.
-/// <c>FlightOfT.cs</c> holds a generic <c>Flight</c> where a plain one stands beside it, else <c>Flight.cs</c> does.
-/// <c>Flight.Late.cs</c> holds a part of a partial <c>Flight</c>. A file without types (top-level statements, assembly
-/// attributes) is called as it likes.
+/// A public type may be in the namespace <c>Pinyon</c> in any folder, so that users need one using directive. A generic
+/// <c>Flight</c> is in <c>FlightOfT.cs</c> if a non-generic one exists too, and otherwise in <c>Flight.cs</c>.
+/// <c>Flight.Late.cs</c> contains a part of a partial <c>Flight</c>. A file without types (top-level statements,
+/// assembly attributes) may have any name.
 /// </remarks>
 internal static class FileNames
 {

@@ -3,7 +3,7 @@ using PublicApiGenerator;
 
 namespace Pinyon.Architecture.Tests.PublicApi;
 
-/// <summary>What a library shows to its users, as C# without bodies.</summary>
+/// <summary>Renders the public API of a library as C# without method bodies.</summary>
 internal static class ApiText
 {
     // The generator leaves out namespaces that begin with System or Microsoft unless told otherwise.

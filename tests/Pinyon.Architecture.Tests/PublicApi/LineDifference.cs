@@ -1,6 +1,8 @@
 namespace Pinyon.Architecture.Tests.PublicApi;
 
-/// <summary>Which lines a text lost and gained, each led by the lines that it is indented below.</summary>
+/// <summary>
+/// Finds the removed and added lines of a text. Each line is prefixed with its enclosing, less indented lines.
+/// </summary>
 internal static class LineDifference
 {
     /// <returns>Lines that open with <c>-</c> (approved, gone) or <c>+</c> (new, not approved).</returns>
@@ -12,7 +14,7 @@ internal static class LineDifference
             .Concat(after.Except(before, StringComparer.Ordinal).Select(line => "+ " + line));
     }
 
-    // A member's line means nothing without its type's, nor a type's without its namespace's.
+    // Prefixes each line with its enclosing type and namespace, without which the line is ambiguous.
     private static string[] Qualified(string text)
     {
         Stack<(int Indent, string Line)> outer = [];

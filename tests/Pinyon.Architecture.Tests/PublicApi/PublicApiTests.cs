@@ -2,8 +2,10 @@ using System.Reflection;
 
 namespace Pinyon.Architecture.Tests.PublicApi;
 
-/// <summary>What a library shows is approved text.</summary>
-/// <remarks><c>PINYON_APPROVE=1 ./test.sh Architecture</c> approves it anew, for a review to read.</remarks>
+/// <summary>Compares the public API of each library with its approved text.</summary>
+/// <remarks>
+/// <c>PINYON_APPROVE=1 ./test.sh Architecture</c> updates the approved text, so that the change shows in a review.
+/// </remarks>
 public sealed class PublicApiTests
 {
     private static bool Approving => Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1";

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>The rest of the kit, for caches that take buffers and keep bytes of their own.</summary>
+/// <summary>Additional conformance tests for caches that accept buffers and copy the bytes.</summary>
 public abstract class BufferCacheKit : DistributedCacheKit
 {
     private IBufferDistributedCache NextWithBuffers => (IBufferDistributedCache)Next;

@@ -8,7 +8,7 @@ using StackExchange.Redis;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>The kit over our distributed cache and over Microsoft's.</summary>
+/// <summary>Runs the conformance tests against Pinyon's distributed cache and Microsoft's implementations.</summary>
 public static class ConformanceTests
 {
     public sealed class OneNode() : Nodes(1);
@@ -55,8 +55,8 @@ public static class ConformanceTests
     {
         private const string Server = "/usr/bin/redis-server";
 
-        // Neither side has a clock that can be set, so the entry is made older: its expiry in the server, and the
-        // absolute expiration that the client keeps beside the value.
+        // Neither Redis nor its client has a settable clock, so this script ages the entry instead. It changes the
+        // expiry in the server, and the absolute expiration that the client stores with the value.
         private const string Age = """
             local left = redis.call('PTTL', KEYS[1])
             if left < 0 then return end

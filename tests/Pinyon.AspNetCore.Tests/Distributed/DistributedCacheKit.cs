@@ -2,7 +2,9 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>What every distributed cache does, by its synchronous and by its asynchronous methods.</summary>
+/// <summary>
+/// Conformance tests for any distributed cache, run through both the synchronous and the asynchronous methods.
+/// </summary>
 /// <remarks>Each call goes through the next instance.</remarks>
 public abstract class DistributedCacheKit : IAsyncLifetime
 {
@@ -131,7 +133,9 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     protected abstract Task PassAsync(TimeSpan time);
 
-    /// <summary>Reads after each of these numbers of hours.</summary>
+    /// <summary>
+    /// Waits each of the given numbers of hours in turn, and returns whether the entry exists after each wait.
+    /// </summary>
     protected async Task<List<bool>> IsThereAfterAsync(bool blocks, params int[] pauses)
     {
         List<bool> found = [];

@@ -6,7 +6,7 @@ using Pinyon.AspNetCore.Distributed;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>What the kit leaves open.</summary>
+/// <summary>Tests behavior of Pinyon's distributed cache that the conformance tests do not cover.</summary>
 public sealed class DistributedCacheTests : IAsyncLifetime
 {
     private readonly Instances _instances = new(1, 1);

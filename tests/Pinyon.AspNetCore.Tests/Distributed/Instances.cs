@@ -33,7 +33,7 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
         return builder.Build();
     }
 
-    /// <summary>Keys that a member owns.</summary>
+    /// <summary>Returns keys that a member owns.</summary>
     public static IEnumerable<string> KeysOf(WebApplication app, int member) => Enumerable.Range(0, 100_000)
         .Select(i => $"key-{i}")
         .Where(key => app.Services.GetRequiredService<PinyonNode>().GetOwner(key).Name == $"n{member}");

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>Values for tests, in one piece or in two.</summary>
+/// <summary>Creates test values with one or two segments.</summary>
 internal sealed class Segments : ReadOnlySequenceSegment<byte>
 {
     public static byte[] Bytes(int length)

@@ -2,7 +2,9 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>The synchronous methods in a process with two pool threads, on the keys of another process.</summary>
+/// <summary>
+/// Tests the synchronous methods in a process with two thread-pool threads, on keys that another process owns.
+/// </summary>
 [CollectionDefinition(DisableParallelization = true)]
 [Collection(typeof(StarvedPoolTests))]
 [Trait("Tier", "integration")]

@@ -88,7 +88,7 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         CallAll(TaskCreationOptions.None, length: 100);
     }
 
-    /// <summary>Limits the pool to two threads for good, and blocks both while an action runs.</summary>
+    /// <summary>Permanently limits the thread pool to two threads, and blocks both while an action runs.</summary>
     private static void WithoutPool(Action action)
     {
         ThreadPool.SetMaxThreads(PoolThreads, PoolThreads).ShouldBeTrue();
@@ -104,7 +104,7 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         Task.WhenAll(blocked).Wait();
     }
 
-    /// <summary>Starts all callers together: as work items of the pool, or each on a thread of its own.</summary>
+    /// <summary>Starts all callers together, either on the thread pool or on dedicated threads.</summary>
     private void CallAll(TaskCreationOptions where, int length, int rounds = 1)
     {
         using var start = new ManualResetEventSlim();

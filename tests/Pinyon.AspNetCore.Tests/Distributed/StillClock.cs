@@ -3,7 +3,9 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>Stands still, so that nothing expires or times out on a slow machine. Short pauses do end.</summary>
+/// <summary>
+/// A stopped clock, so that nothing expires or times out on a slow machine. Short delays still complete.
+/// </summary>
 internal sealed class StillClock() : FakeTimeProvider(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero)), ISystemClock
 {
     public DateTimeOffset UtcNow => GetUtcNow();

@@ -5,7 +5,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>The programs of two guides as they stand there, and samples/RateLimiter, each as two processes.</summary>
+/// <summary>Runs the unchanged programs of two guides, and samples/RateLimiter, each as two processes.</summary>
 [Collection(typeof(StarvedPoolTests))]
 [Trait("Tier", "integration")]
 public sealed class StoreSamplesTests : IAsyncDisposable
@@ -93,7 +93,8 @@ public sealed class StoreSamplesTests : IAsyncDisposable
         _folder.Delete(recursive: true);
     }
 
-    /// <returns>The command that runs it with the libraries of the tests.</returns>
+    /// <summary>Compiles a program of a page.</summary>
+    /// <returns>The command that runs the program with this test project's libraries.</returns>
     private string[] Compile(string page, int number)
     {
         string text = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, page));

@@ -3,7 +3,7 @@ using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Tests.Fusion;
 
-/// <summary>The real transport, but the requests that a test names get no answer.</summary>
+/// <summary>Wraps the real transport, and drops the requests that a test selects.</summary>
 internal sealed class CutTransport(PeerTransport real) : IPeerTransport
 {
     public Func<Member, PeerOperation, bool>? IsCut { get; set; }

@@ -5,7 +5,9 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Fusion;
 
-/// <summary>What FusionCache documents, on three instances. The first one owns nothing.</summary>
+/// <summary>
+/// Tests the documented behavior of FusionCache on three instances. The first instance is a lite member.
+/// </summary>
 public sealed class FusionCacheTests : IAsyncLifetime
 {
     private readonly Instances _instances = new(0, 1, 1);
@@ -194,7 +196,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
 
         await _instances[2].DisposeAsync();
 
-        IFusionCache late = Named("other", 0);   // it has heard nothing on the backplane
+        IFusionCache late = Named("other", 0); // this cache has received no backplane message
         foreach (string key in keys[..10]) (await ReadAsync(key, [late])).ShouldBe([1]);
         foreach (string key in keys[10..]) (await ReadAsync(key, [late])).ShouldBe([0]);
         await late.RemoveAsync(keys[0], options => options.ReThrowBackplaneExceptions = true, Token);

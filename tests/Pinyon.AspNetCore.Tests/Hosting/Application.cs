@@ -6,12 +6,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
-/// <summary>A host with a node, and what it logs.</summary>
+/// <summary>A host with a node and a recorded log.</summary>
 internal sealed class Application : ILogger, ILoggerProvider
 {
     private readonly IHost _host;
 
-    /// <param name="add">Adds to the node.</param>
+    /// <summary>Builds the host.</summary>
+    /// <param name="add">Configures the node.</param>
     /// <param name="settings">The configuration, as <c>KEY=VALUE</c>.</param>
     public Application(Action<PinyonBuilder>? add, params string[] settings)
     {
@@ -32,7 +33,10 @@ internal sealed class Application : ILogger, ILoggerProvider
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>Starts them at once, waits until each knows all, and reads at all what the first one writes.</summary>
+    /// <summary>
+    /// Starts the applications concurrently, waits until membership converges, and checks that all of them read a value
+    /// that the first one writes.
+    /// </summary>
     public static async Task ShouldFormAClusterAsync(params Application[] all)
     {
         await Task.WhenAll(all.Select(each => Task.Run(each.StartAsync, Token)));

@@ -5,7 +5,7 @@ using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
-/// <summary>What a node does if nothing says where its members are.</summary>
+/// <summary>Tests how a node finds other members when no membership is configured.</summary>
 public sealed class DevelopmentTests : IDisposable
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-app-");

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>What users of FusionCache know, with one decision for the whole cluster.</summary>
+/// <summary>
+/// Tests the features known from FusionCache (fail-safe, timeouts, eager refresh), which Pinyon coordinates across the
+/// cluster.
+/// </summary>
 public sealed class FailSafeTests
 {
     private const string Key = Trio.Key;

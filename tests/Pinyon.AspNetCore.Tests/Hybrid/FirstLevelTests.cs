@@ -6,7 +6,9 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>P3 for objects: the first level is never stale, and it is bounded.</summary>
+/// <summary>
+/// Checks that the L1 cache is bounded and never stale, so that the read-your-writes guarantee holds for objects.
+/// </summary>
 public sealed class FirstLevelTests
 {
     private const string Key = Trio.Key;

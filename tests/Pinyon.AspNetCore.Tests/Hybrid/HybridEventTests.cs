@@ -7,7 +7,7 @@ using Microsoft.Extensions.Options;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>P8 for HybridCache, and its options.</summary>
+/// <summary>Tests the metrics, logs and option validation of HybridCache.</summary>
 public sealed class HybridEventTests
 {
     [Fact]

@@ -6,7 +6,10 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Values as bytes: what cannot be written is returned, and what cannot be read is a miss.</summary>
+/// <summary>
+/// Tests serialization: a value that cannot be serialized is still returned, and a payload that cannot be deserialized
+/// is a miss.
+/// </summary>
 public sealed partial class PayloadTests
 {
     private const string Key = Trio.Key;

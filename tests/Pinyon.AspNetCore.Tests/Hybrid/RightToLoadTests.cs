@@ -3,7 +3,9 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>P2 for factories: the owner grants each load to one caller of the cluster.</summary>
+/// <summary>
+/// Tests the single-load guarantee for factories: the key's owner grants the load lease to one caller in the cluster.
+/// </summary>
 public sealed class RightToLoadTests
 {
     private const string Key = Trio.Key;

@@ -3,7 +3,9 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>What two instances of any HybridCache can be asked to do. Each scenario says how it ended.</summary>
+/// <summary>
+/// Scenarios for two instances of any HybridCache implementation. Each scenario returns a description of its outcome.
+/// </summary>
 internal sealed class Scenarios(HybridCache one, HybridCache other)
 {
     private const string Key = "pine";
@@ -51,7 +53,10 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         ["100 misses at once on two instances"] = it => it.StampedeAsync(),
     };
 
-    /// <summary>Completes when all callers of a stampede wait or load; it gets the number of loads so far.</summary>
+    /// <summary>
+    /// Completes when all callers of a stampede are waiting or loading. The argument returns the number of loads so
+    /// far.
+    /// </summary>
     public required Func<Func<int>, Task> WhenAllWait { get; init; }
 
     private string Loads => _loads == 1 ? "1 load" : $"{_loads} loads";

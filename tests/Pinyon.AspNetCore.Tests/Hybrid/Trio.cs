@@ -3,7 +3,9 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Three instances of an application with a HybridCache, in virtual time, and one key among them.</summary>
+/// <summary>
+/// Three instances of an application with a HybridCache, in virtual time, and the key that the tests use.
+/// </summary>
 internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events)
 {
     public const string Key = "pine";
@@ -12,7 +14,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
 
     public VirtualCluster Cluster => cluster;
 
-    /// <summary>The owner of the key first.</summary>
+    /// <summary>The nodes, with the key's owner first.</summary>
     public VirtualNode[] Nodes { get; } = [.. cluster.Nodes.OrderBy(node => node != cluster.GetOwner(Key))];
 
     public PinyonHybridCache Owner => Nodes[0].Get<PinyonHybridCache>();
@@ -44,8 +46,10 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
 
     public Task PassAsync(double seconds) => cluster.AdvanceAsync(TimeSpan.FromSeconds(seconds));
 
-    /// <summary>Gets the key, with a factory that ignores its token, and after some seconds returns a value or, without
-    /// one, throws.</summary>
+    /// <summary>
+    /// Gets the key with a factory that ignores cancellation. After a delay, the factory returns the given value, or
+    /// throws if there is none.
+    /// </summary>
     public async Task<string> GetAsync(
         PinyonHybridCache cache,
         string? value,
@@ -62,7 +66,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
         }
     }
 
-    /// <summary>Reads the key until all first levels answer it.</summary>
+    /// <summary>Reads the key until every instance serves it from L1.</summary>
     public async Task WarmAsync(string value, HybridCacheEntryOptions? options = null)
     {
         for (int round = 0; round < 4; round++)
@@ -80,7 +84,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
         foreach (PinyonHybridCache cache in All) (await cache.TryGetAsync<string>(Key)).Value.ShouldBe(value);
     }
 
-    /// <summary>Ends the key's entry in one of the ways that there are.</summary>
+    /// <summary>Invalidates the key's entry with the operation that <paramref name="how"/> names.</summary>
     public static ValueTask EndAsync(PinyonHybridCache cache, string how) => how switch
     {
         "remove" => cache.RemoveAsync(["other", Key]),

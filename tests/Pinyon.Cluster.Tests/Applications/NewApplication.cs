@@ -3,9 +3,13 @@ using System.Reflection;
 
 namespace Pinyon.Cluster.Tests.Applications;
 
-/// <summary>An application outside the repository that has our packages, made as docs/guide/embedding.md says.
+/// <summary>
+/// An application outside the repository that references Pinyon's packages, created as docs/guide/embedding.md
+/// describes.
 /// </summary>
-/// <remarks>It has its own package cache and asks no registry: other packages are those that this build used.</remarks>
+/// <remarks>
+/// The application has its own package cache and uses no registry. Other packages come from this build's cache.
+/// </remarks>
 public sealed class NewApplication : IAsyncLifetime
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-new-");
@@ -42,7 +46,7 @@ public sealed class NewApplication : IAsyncLifetime
         await RunAsync(BlocksOf("embedding.md", "sh")[0].Replace("../pinyon", built));
     }
 
-    /// <summary>Types commands in its folder, and returns their output.</summary>
+    /// <summary>Runs commands in the application's folder, and returns their output.</summary>
     public async Task<string> RunAsync(string commands)
     {
         RunningProcess shell = Start(commands);
@@ -73,7 +77,7 @@ public sealed class NewApplication : IAsyncLifetime
         return shell;
     }
 
-    // Not the whole cache: it may have older packages of ours with the same version.
+    // Does not link the whole cache, which may contain older Pinyon packages with the same version.
     private void LinkOtherPackages()
     {
         string others = _root.CreateSubdirectory("others").FullName;

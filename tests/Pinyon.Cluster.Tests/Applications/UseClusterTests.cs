@@ -4,7 +4,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Pinyon.Cluster.Tests.Applications;
 
-/// <summary>Applications that own nothing, in a cluster of real servers.</summary>
+/// <summary>Tests applications that join a cluster of real servers as lite members.</summary>
 [Collection(SamplesTests.Alone)]
 public sealed class UseClusterTests : IAsyncLifetime
 {

@@ -1,6 +1,9 @@
 namespace Pinyon.Cluster.Tests.Compatibility;
 
-/// <summary>Every dialect reads what another one wrote through another node, while members come, go and fail.</summary>
+/// <summary>
+/// Checks that every compatibility API reads what another API wrote through another node, while members join, leave and
+/// fail.
+/// </summary>
 public sealed class ChangingMembersTests : IDisposable
 {
     private const int KeysPerStep = 30;
@@ -60,7 +63,7 @@ public sealed class ChangingMembersTests : IDisposable
         HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"POST {path}", body);
         answer.Status.ShouldBe(200, $"{answer}\n{node.Process.Output}");
 
-        // A second key is removed again, and must stay so.
+        // A second key is deleted, and must stay deleted.
         await DialectCluster.AskAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
         (await DialectCluster.AskAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
     }

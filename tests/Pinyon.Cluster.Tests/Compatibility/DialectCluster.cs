@@ -3,12 +3,12 @@ using System.Text.Json;
 
 namespace Pinyon.Cluster.Tests.Compatibility;
 
-/// <summary>Three nodes that the tests of all dialects share, each test with keys of its own.</summary>
+/// <summary>Three nodes that the tests of all compatibility APIs share. Each test uses its own keys.</summary>
 public sealed class DialectCluster : IAsyncLifetime
 {
     private readonly HttpClient _client = new();
 
-    /// <summary>Keys that the originals lose between their nodes, and others that need escapes.</summary>
+    /// <summary>Keys that the imitated caches lose between their nodes, and other keys that need escaping.</summary>
     public static TheoryData<string> OddKeys => ["a/b", "a+b", "a b", "a%2Fb", "a&key=b?#", "松鸦🐦", "../x"];
 
     internal LocalCluster Cluster { get; private set; } = null!;
@@ -39,7 +39,7 @@ public sealed class DialectCluster : IAsyncLifetime
         return new HttpAnswer((int)answer.StatusCode, text, $"{answer.Content.Headers.ContentType}");
     }
 
-    /// <summary>Asks every node, and returns the answer on which they agree.</summary>
+    /// <summary>Sends the request to every node, checks that the responses agree, and returns the response.</summary>
     internal async Task<HttpAnswer> AskAllAsync(string line, string? body = null) =>
         (await Task.WhenAll(Cluster.Nodes.Select(node => AskAsync(_client, node, line, body))))
             .Distinct().ShouldHaveSingleItem(line);

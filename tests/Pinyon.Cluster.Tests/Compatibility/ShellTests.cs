@@ -6,7 +6,7 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 [Trait("Program", "native")]
 public sealed class ShellTests
 {
-    // "shows" waits for a whole row of the screen, and gives up with the screen as it is.
+    // "shows" waits for a complete row on the screen. On a timeout, it fails and prints the screen.
     private const string Session = """
         socket=$(mktemp -u)
         t() { tmux -u -f /dev/null -S "$socket" "$@"; }

@@ -13,7 +13,8 @@ public sealed class Chromium : IAsyncDisposable
     private IPlaywright? _playwright;
     private IBrowser? _browser;
 
-    /// <summary>What the open page has thrown or written to its console; a violation of its policy is there too.
+    /// <summary>
+    /// The exceptions and console messages of the open page, including violations of its content security policy.
     /// </summary>
     public ConcurrentQueue<string> Errors { get; private set; } = new();
 

@@ -61,7 +61,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await Should.ThrowAsync<OperationCanceledException>(running);
     }
 
-    /// <summary>Where bench/dashboard.sh wants the README's picture.</summary>
+    /// <summary>The path at which bench/dashboard.sh expects the README's screenshot, or null.</summary>
     private static string? Picture => Environment.GetEnvironmentVariable("PINYON_PICTURE");
 
     private async Task PlayAsync(IPage page)
@@ -88,7 +88,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await page.CloseAsync();
     }
 
-    /// <summary>Only for the picture: spreads the steps over the minute that its charts show.</summary>
+    /// <summary>When a screenshot is taken, spreads the steps over the minute that the charts show.</summary>
     private static async Task LingerAsync(IPage page, int second)
     {
         if (Picture is null) return;

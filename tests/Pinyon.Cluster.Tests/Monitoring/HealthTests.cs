@@ -25,7 +25,7 @@ public sealed class HealthTests
         Signals.SendTerminate(first.Process.Id);
         await Tool.UntilAsync(() => ProbesAsync(first), "200 live, 503 draining");
 
-        Signals.SendKill(first.Process.Id);   // the slots will never come, which must not keep a node unready
+        Signals.SendKill(first.Process.Id); // the slots will never arrive, and the node must still become ready
         await Tool.UntilAsync(() => ProbesAsync(second), "200 live, 200 ready");
 
         async Task<string> ProbesAsync(ServerNode node) =>

@@ -1,5 +1,7 @@
 namespace Pinyon.Cluster.Tests.Monitoring;
 
-/// <summary>Tests that run alone and share a browser, which would take the processors from other clusters.</summary>
+/// <summary>
+/// Tests that share a browser. They run alone, because the browser would take CPU time from other clusters.
+/// </summary>
 [CollectionDefinition(DisableParallelization = true)]
 public sealed class OneBrowser : ICollectionFixture<Chromium>;

@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 
-/// <summary>What two processes send to a collector, one by HTTP and one by gRPC.</summary>
+/// <summary>Tests the telemetry that two processes export to a collector, one over HTTP and one over gRPC.</summary>
 [Trait("Program", "native")]
 [Collection<OneBrowser>]
 public sealed class OtlpTests
@@ -88,7 +88,7 @@ public sealed class OtlpTests
     private IEnumerable<string> NodesThatSent(string signal, string text) => Sent(signal)
         .Where(sent => sent.Item.ToStringUtf8().Contains(text)).Select(sent => sent.Node).Distinct().Order();
 
-    // All three signals are nested alike: resources, their scopes, and the items of these.
+    // All three signals have the same nesting: resources contain scopes, and scopes contain items.
     private IEnumerable<(string Node, ByteString Item)> Sent(string signal) =>
         from export in _exports
         where export.Path.Contains(signal)

@@ -5,7 +5,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 
-/// <summary>What is in deploy/monitoring, against the scrape of a real node and Prometheus's own tool.</summary>
+/// <summary>Checks the files in deploy/monitoring against the scrape of a real node, and with promtool.</summary>
 [Trait("Program", "native")]
 public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
 {

@@ -13,7 +13,7 @@ internal static class Tool
         return process.Output;
     }
 
-    /// <summary>Reads a text until it has a part, for five minutes at most.</summary>
+    /// <summary>Polls a text until it contains <paramref name="part"/>, for at most five minutes.</summary>
     public static async Task<string> UntilAsync(Func<Task<string>> read, string part)
     {
         long began = TimeProvider.System.GetTimestamp();

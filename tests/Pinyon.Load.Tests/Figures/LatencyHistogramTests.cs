@@ -17,7 +17,7 @@ public sealed class LatencyHistogramTests
     [InlineData(1_000_000, LongestTold)]
     public void Quantile_RandomDurations_IsTheSortedOneWithinTheBound(int count, long longest)
     {
-        // Even in the logarithm: as many short ones as long ones.
+        // Log-uniform, so that there are as many short durations as long ones.
         var random = new Random(Seed);
         long[] durations = [.. Enumerable.Range(0, count)
             .Select(_ => (long)Math.Exp(random.NextDouble() * Math.Log(longest)))];
@@ -39,7 +39,8 @@ public sealed class LatencyHistogramTests
             .SelectMany(bit => new[] { (1L << bit) - 1, 1L << bit, (1L << bit) + 1 })];
         foreach (long edge in edges)
         {
-            // Half of the two is the smaller: its bucket, not the exact maximum, has to tell it.
+            // The median of the two is the smaller value, so the result comes from its bucket and not from the exact
+            // maximum.
             LatencyHistogram histogram = HistogramOf([edge, LongestTold]);
             ErrorOf(histogram.Quantile(0.5), edge).ShouldBeLessThanOrEqualTo(LatencyHistogram.ErrorBound, $"{edge} ns");
         }

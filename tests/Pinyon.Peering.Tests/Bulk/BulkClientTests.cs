@@ -8,7 +8,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;
 
-/// <summary>What a caller sees of correct and incorrect members.</summary>
+/// <summary>Tests the bulk client against members that follow or break the protocol.</summary>
 public sealed class BulkClientTests : IAsyncLifetime
 {
     private const int MaxLength = 4 << 20;
@@ -75,7 +75,8 @@ public sealed class BulkClientTests : IAsyncLifetime
         }));
         using BulkClient client = Connect(host.Address.Port);
         Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
-        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();   // until it waits for the rest
+        // until the client waits for the rest
+        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
 
         _time.Advance(BulkCallTimeouts.ProgressTimeout);
 
@@ -141,8 +142,8 @@ public sealed class BulkClientTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Requests that wait for budget must not fill the window of their connection: the first one that has its budget
-    /// could then not send the rest, and would hold it for ever.
+    /// Requests that wait for the message budget must not fill their connection's flow-control window. Otherwise the
+    /// first request that gets its budget could not send its remaining data, and would hold the budget forever.
     /// </summary>
     [Fact]
     public async Task Ask_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd()

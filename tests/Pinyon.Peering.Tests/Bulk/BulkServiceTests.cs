@@ -10,7 +10,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Bulk;
 
-/// <summary>What a member answers in bulk, to correct and incorrect clients.</summary>
+/// <summary>Tests the bulk service against clients that follow or break the protocol.</summary>
 public sealed class BulkServiceTests : IAsyncLifetime
 {
     private const int MaxLength = 1_000_000;
@@ -127,7 +127,8 @@ public sealed class BulkServiceTests : IAsyncLifetime
     public async Task Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline()
     {
         Task<StatusCode> stalling = _client.StallAsync(null, Token);
-        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();   // until it waits for the first byte
+        // until the service waits for the first byte
+        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
 
         _time.Advance(BulkCallTimeouts.ProgressTimeout);
 

@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Tests.Bulk;
 
 internal static class Bytes
 {
-    /// <summary>What a codec writes.</summary>
+    /// <summary>Returns the bytes that a codec writes for a message.</summary>
     public static byte[] Of<T>(T message, Action<T, IBufferWriter<byte>> write)
     {
         var writer = new ArrayBufferWriter<byte>();

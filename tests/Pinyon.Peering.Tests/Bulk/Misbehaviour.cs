@@ -13,7 +13,7 @@ internal static class Misbehaviour
 {
     private const string Grpc = "application/grpc";
 
-    /// <summary>The length of a valid reply to a request of one key, and the reply.</summary>
+    /// <summary>A valid reply to a single-key request, with its length prefix.</summary>
     public static byte[] Reply { get; } = Announced(
         Bytes.Of(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound)]), ReplyCodec.Write));
 
@@ -40,7 +40,7 @@ internal static class Misbehaviour
     public static void Map(IEndpointRouteBuilder endpoints, Func<HttpContext, Task> answer) =>
         endpoints.MapPost("/pinyon.peer.v2.Bulk/Ask", new RequestDelegate(answer));
 
-    /// <summary>Sends one chunk of less than 128 bytes, or of more, and a status, or none.</summary>
+    /// <summary>Sends the data as one chunk, followed by the gRPC status if one is given.</summary>
     public static async Task AnswerAsync(HttpContext context, byte[] data, string? status = null)
     {
         await context.Request.Body.CopyToAsync(Stream.Null, context.RequestAborted);

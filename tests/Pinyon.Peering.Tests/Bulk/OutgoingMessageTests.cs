@@ -30,7 +30,7 @@ public sealed class OutgoingMessageTests
         value.Position.ShouldBeLessThan(Length / 8);
     }
 
-    /// <summary>Takes everything at once, as the web server does for a call that was cancelled.</summary>
+    /// <summary>Discards every write immediately, as Kestrel does for a cancelled call.</summary>
     private sealed class Void : IAsyncStreamWriter<Chunk>
     {
         public WriteOptions? WriteOptions { get; set; }

@@ -5,14 +5,14 @@ using Pinyon.Peering.Bulk;
 
 namespace Pinyon.Peering.Tests.Bulk;
 
-/// <summary>A client of the bulk service that can send anything in any pieces.</summary>
+/// <summary>A client of the bulk service that sends arbitrary bytes in arbitrary chunks.</summary>
 internal sealed class RawBulk(Uri server) : IDisposable
 {
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(server);
 
     public ChannelBase Channel => _channel;
 
-    /// <summary>Sends pieces, ends the request, and returns the reply's data without its length.</summary>
+    /// <summary>Sends the chunks, completes the request, and returns the reply without its length prefix.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
     public async Task<byte[]> AskAsync(IEnumerable<byte[]> pieces, CancellationToken cancellationToken)
     {
@@ -22,7 +22,9 @@ internal sealed class RawBulk(Uri server) : IDisposable
         return await ReadAsync(call, cancellationToken);
     }
 
-    /// <summary>Sends a piece, or not even that, and nothing more; returns how the server ends the call.</summary>
+    /// <summary>
+    /// Sends at most one chunk and then stalls. Returns the status with which the server ends the call.
+    /// </summary>
     public async Task<StatusCode> StallAsync(byte[]? piece, CancellationToken cancellationToken)
     {
         using var call = Call(cancellationToken);
@@ -30,7 +32,7 @@ internal sealed class RawBulk(Uri server) : IDisposable
         return (await Should.ThrowAsync<RpcException>(ReadAsync(call, cancellationToken))).StatusCode;
     }
 
-    /// <summary>The status of a call that fails.</summary>
+    /// <summary>Sends a request that must fail, and returns the exception.</summary>
     public async Task<RpcException> FailAsync(IEnumerable<byte[]> pieces, CancellationToken cancellationToken) =>
         await Should.ThrowAsync<RpcException>(AskAsync(pieces, cancellationToken));
 
@@ -52,7 +54,9 @@ internal sealed class RawBulk(Uri server) : IDisposable
         return reply.WrittenSpan[sizeof(uint)..].ToArray();
     }
 
-    /// <summary>The server may have ended the call already; its reply says why.</summary>
+    /// <summary>
+    /// Writes a chunk, and ignores the error if the server has already ended the call. The reply contains the reason.
+    /// </summary>
     private static async Task TryWriteAsync(AsyncDuplexStreamingCall<Chunk, Chunk> call, byte[] piece)
     {
         try
@@ -61,7 +65,7 @@ internal sealed class RawBulk(Uri server) : IDisposable
         }
         catch (RpcException)
         {
-            // Seen by the reader too.
+            // The reader observes the same failure.
         }
     }
 }

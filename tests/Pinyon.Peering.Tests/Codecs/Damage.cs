@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace Pinyon.Peering.Tests.Codecs;
 
-/// <summary>Messages with something changed.</summary>
+/// <summary>Creates corrupted copies of messages.</summary>
 internal static class Damage
 {
-    /// <summary>One bit, byte or number changed, cut short, or with a part repeated.</summary>
+    /// <summary>Returns the message with one bit, byte or number changed, truncated, or with a part repeated.</summary>
     public static byte[] Of(byte[] message, Random random)
     {
         byte[] bytes = [.. message];
@@ -29,7 +29,7 @@ internal static class Damage
         }
     }
 
-    /// <summary>One byte changed.</summary>
+    /// <summary>Returns the message with one byte replaced.</summary>
     public static byte[] Put(byte[] message, int at, byte value)
     {
         byte[] bytes = [.. message];
@@ -37,7 +37,7 @@ internal static class Damage
         return bytes;
     }
 
-    /// <summary>The header cut at its end, or with other fields behind those of today.</summary>
+    /// <summary>Returns the message with its header truncated, or extended with unknown fields.</summary>
     public static byte[] WithHeader(byte[] message, int length)
     {
         int now = BinaryPrimitives.ReadUInt16LittleEndian(message);

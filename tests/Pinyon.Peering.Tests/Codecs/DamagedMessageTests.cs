@@ -4,12 +4,15 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Codecs;
 
-/// <summary>What cannot be read costs little and throws nothing.</summary>
+/// <summary>Checks that reading a corrupted message never throws and allocates little.</summary>
 public sealed class DamagedMessageTests
 {
     private const int Seed = 20261218;
 
-    /// <summary>The worst honest message is one of empty results: 3 bytes each, and some 90 in memory.</summary>
+    /// <summary>
+    /// The maximum allocation per message byte. The worst valid message consists of empty results, each 3 bytes on the
+    /// wire and about 90 in memory.
+    /// </summary>
     private const int MostPerByte = 40;
 
     [Fact]

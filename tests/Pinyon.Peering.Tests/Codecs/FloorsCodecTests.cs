@@ -10,7 +10,7 @@ public sealed class FloorsCodecTests
 
     [Fact]
     public void Write_TwoTags_IsTheseBytes() => Convert.ToHexString(BytesOf(Floors)).ShouldBe(string.Concat(
-        "1000", "1100000000000000", "2200000000000000",          // length of the header, all, other tags
+        "1000", "1100000000000000", "2200000000000000", // header length, watermarks of the group and other tags
         "2A000000", "0400", "70696E65", "02000000",              // length of the meta part, group, number of tags
         "3300000000000000", "4400000000000000",
         "5500000000000000", "6600000000000000"));

@@ -6,7 +6,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Peering.Tests.Codecs;
 
-/// <summary>Requests and replies of every kind, from a seed, and what each of them says as text.</summary>
+/// <summary>Generates random requests and replies of every kind, and formats them as text for comparison.</summary>
 internal static class Messages
 {
     public static readonly PeerOperation[] Operations = Enum.GetValues<PeerOperation>();
@@ -53,7 +53,7 @@ internal static class Messages
             AnyNumber(random), AnyNumber(random), results, AnyNumber(random), random.NextInt64(1L << 32));
     }
 
-    /// <summary>All that a request says, however its parts are kept.</summary>
+    /// <summary>Formats every field of a request, regardless of how the request stores it.</summary>
     public static string TextOf(PeerRequest request)
     {
         var text = new StringBuilder().Append($"{request.Operation} {request.Group} {request.Header}");
@@ -155,7 +155,7 @@ internal static class Messages
 
     private static bool IsYes(Random random) => random.Next(2) == 0;
 
-    /// <summary>A number of any length in bits, zero among them.</summary>
+    /// <summary>Returns a number with a random bit length, which may be zero.</summary>
     private static ulong AnyNumber(Random random) =>
         IsYes(random) ? 0 : (ulong)random.NextInt64(long.MinValue, long.MaxValue) >> random.Next(64);
 
@@ -171,7 +171,7 @@ internal static class Messages
         return bytes;
     }
 
-    /// <summary>Tags, or keys of a page.</summary>
+    /// <summary>Returns random byte strings, for use as tags or as the keys of a scan page.</summary>
     private static IEnumerable<ReadOnlyMemory<byte>> AnyPieces(Random random, int count) =>
         Enumerable.Range(0, count).Select(_ => (ReadOnlyMemory<byte>)AnyBytes(random, 1, 50));
 

@@ -131,7 +131,7 @@ public sealed class ReplyCodecTests
         return fault;
     }
 
-    /// <summary>A reply that no member writes: an owner by name, address and weight.</summary>
+    /// <summary>Encodes a "moved" reply by hand, so that its owner's name, address and weight can be invalid.</summary>
     private static byte[] Moved(string name, string address, byte weight)
     {
         byte[] result = [(byte)PeerStatus.Moved, 1 << 4, 0, .. Text(name), .. Text(address), weight];

@@ -41,7 +41,7 @@ public sealed class RequestCodecTests
             "1F00",                                                      // length of the header
             "00", "01", "0102030405060708", "1100000000000000", "2200000000000000", "33000000", "00",
             "16000000",                                                  // length of the meta part
-            "0300677270", "02006E31", "0000", "01000000",                // group, holder, trace, number of items
+            "0300677270", "02006E31", "0000", "01000000", // group, lease holder, trace, number of items
             "0000", "03006B6579");                                       // fields and key of the item
 
         Convert.ToHexString(Messages.BytesOf(request)).ShouldBe(expected);
@@ -270,7 +270,7 @@ public sealed class RequestCodecTests
     private static PeerRequest Of(PeerOperation operation, params PeerItem[] items) =>
         new(operation, "g", Header, items);
 
-    /// <summary>Gives exactly what it is asked for.</summary>
+    /// <summary>A buffer writer that returns exactly the requested size.</summary>
     private sealed class ExactWriter : IBufferWriter<byte>
     {
         public int Asked { get; private set; }

@@ -3,7 +3,7 @@ using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Peering.Tests.Codecs;
 
-/// <summary>Messages whose one long value is still to come when they are read.</summary>
+/// <summary>Tests messages whose single large value follows as a stream.</summary>
 public sealed class StreamedMessageTests
 {
     private const int Long = 100_000;
@@ -49,7 +49,9 @@ public sealed class StreamedMessageTests
         ReplyCodec.Read(bytes, value, out _).ShouldBe(ProtocolError.Malformed);
     }
 
-    /// <summary>The core reads a stream from the first place only; elsewhere the value would be lost.</summary>
+    /// <summary>
+    /// The core library reads a stream only from the first item. A stream in any other item would be lost.
+    /// </summary>
     [Fact]
     public void Read_ValueThatFollowsIsNotTheFirstOrHasCompany_IsMalformed()
     {

@@ -8,7 +8,7 @@ using Pinyon.TestKit.Network;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>Both sides of a lane over a connection in memory: no threads, no sockets, no time that passes.</summary>
+/// <summary>Tests both ends of a peer connection in memory and in virtual time, without threads or sockets.</summary>
 public sealed class LaneInVirtualTimeTests
 {
     private static readonly TimeSpan Latency = TimeSpan.FromMilliseconds(10);
@@ -24,7 +24,7 @@ public sealed class LaneInVirtualTimeTests
         string[] first = RunLoads();
         string[] second = new LaneInVirtualTimeTests().RunLoads();
 
-        // Two ways for the hello, two for each request, and the time of its load.
+        // One round trip for the hello, one for the request, and the duration of the load.
         first.ShouldBe([.. Enumerable.Range(1, 20).Select(i => $"{40 + (100 * i)} ms: load {i}")]);
         second.ShouldBe(first);
     }
@@ -70,7 +70,8 @@ public sealed class LaneInVirtualTimeTests
         Run(async world =>
         {
             Task<PeerReply> asked = world.AskAsync(PeerOperation.Load, 8_000);
-            await Task.Delay(TimeSpan.FromMilliseconds(1_030), _time);   // its ping is answered, but not yet read
+            // the reply to the ping has arrived, but is unread
+            await Task.Delay(TimeSpan.FromMilliseconds(1_030), _time);
             clock.Freeze();
             await Task.Delay(TimeSpan.FromSeconds(5), _time);
             clock.Thaw();
@@ -126,7 +127,7 @@ public sealed class LaneInVirtualTimeTests
         _events.ShouldBe(["server: pine 7", "asked", "answered"]);
     });
 
-    /// <summary>As <c>Should.ThrowAsync</c>, which would continue on the thread pool.</summary>
+    /// <summary>Like <c>Should.ThrowAsync</c>, but does not continue on the thread pool.</summary>
     private static async Task<T> FaultAsync<T>(Task task)
         where T : Exception
     {
@@ -160,7 +161,7 @@ public sealed class LaneInVirtualTimeTests
             await world.EndAsync();
         });
 
-    /// <summary>A member, its one client, and what is between them.</summary>
+    /// <summary>A member, one client, and the simulated connection between them.</summary>
     private sealed class World : IPeerHandler, IPeerObserver
     {
         private readonly ManualTimeProvider _time;

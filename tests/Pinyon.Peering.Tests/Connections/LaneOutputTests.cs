@@ -220,7 +220,7 @@ public sealed class LaneOutputTests : IAsyncLifetime
         }
     }
 
-    /// <summary>Runs its tasks on request.</summary>
+    /// <summary>A scheduler that runs its tasks only when the test requests it.</summary>
     private sealed class LaterScheduler : TaskScheduler
     {
         private readonly Queue<Task> _tasks = [];

@@ -6,7 +6,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>Nothing that waits at the server, and no client that is slow to read, delays what others need.</summary>
+/// <summary>Checks that neither requests that wait at the server nor slow readers delay other requests.</summary>
 public sealed class LanePlacesTests : IAsyncLifetime
 {
     private static readonly PeerRequest Load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
@@ -56,7 +56,7 @@ public sealed class LanePlacesTests : IAsyncLifetime
         uint call = 100_000;
         do
         {
-            // The place is free a moment after the handler has ended.
+            // The permit is released shortly after the handler completes.
             await _client.SendAsync(RawLane.Frame(++call, Load), RawLane.Frame(0, FrameType.Ping));
         }
         while ((await _client.ReadAsync()).Frame.Type is FrameType.Rejection
@@ -84,7 +84,8 @@ public sealed class LanePlacesTests : IAsyncLifetime
         _handler.Padding = 60 << 10;
         byte[] gets = [.. Numbers(Count).SelectMany(call => RawLane.Frame(call, PeerRequests.Get("k"u8)))];
 
-        // Its replies fill what the kernel holds on both sides and the bound here, long before all 120 MB are there.
+        // The replies fill the kernel buffers on both sides and the server's own limit long before all 120 MB are
+        // written.
         await _client.SendAsync(gets, RawLane.Frame(Count, Revoke));
         using RawLane other = await ConnectAsync();
         await other.SendAsync(RawLane.Frame(1, Revoke));

@@ -5,7 +5,9 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>The server side of a lane, with clients of other versions, and some that send invalid frames.</summary>
+/// <summary>
+/// Tests the server end of a peer connection with clients that use other versions or send invalid frames.
+/// </summary>
 public sealed class LaneSessionTests : IAsyncLifetime
 {
     private static readonly HelloMessage Hello = new(PeerHello.Unknown);

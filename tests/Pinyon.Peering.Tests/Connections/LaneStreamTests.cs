@@ -12,7 +12,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>TLS has its place between a lane and its socket.</summary>
+/// <summary>Tests a peer connection with a TLS stream between the connection and its socket.</summary>
 public sealed class LaneStreamTests
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);

@@ -6,8 +6,8 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>Continuations of callers on the thread that read their replies.</summary>
-/// <remarks>They block threads of the pool, so no other test runs beside them.</remarks>
+/// <summary>Tests callers' continuations that run inline on the thread that read their replies.</summary>
+/// <remarks>The tests block thread-pool threads, so they run alone.</remarks>
 [CollectionDefinition(DisableParallelization = true)]
 [Collection(typeof(LaneTurnTests))]
 public sealed class LaneTurnTests : IDisposable
@@ -20,7 +20,10 @@ public sealed class LaneTurnTests : IDisposable
     private readonly TaskCompletionSource _readsOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ReadLoop _turn;
 
-    /// <summary>One for each continuation. A test that ended before them would dispose what they wait for.</summary>
+    /// <summary>
+    /// One task per continuation. A test must await these before it disposes the objects that the continuations wait
+    /// on.
+    /// </summary>
     private readonly List<Task> _ended = [];
 
     public LaneTurnTests()
@@ -57,7 +60,8 @@ public sealed class LaneTurnTests : IDisposable
     {
         using var read = new ManualResetEventSlim();
         var last = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Add(() => _time.Advance(TimeSpan.FromMicroseconds(700)));   // the budget is 500, the watch's 1000
+        // the time budget is 500 µs, the watchdog's limit 1000
+        Add(() => _time.Advance(TimeSpan.FromMicroseconds(700)));
         for (int i = 0; i < 20; i++)
         {
             int number = i;
@@ -66,7 +70,7 @@ public sealed class LaneTurnTests : IDisposable
 
         Add(last.SetResult);
 
-        // The calls behind it wait until it returns, which it would never do if they were to continue here.
+        // The remaining calls block until CompleteBatch returns, so it would deadlock if it ran them inline.
         _turn.CompleteBatch().ShouldBeTrue();
         read.Set();
 
@@ -110,7 +114,7 @@ public sealed class LaneTurnTests : IDisposable
         await Task.WhenAll([handingOver, .. _ended]).WaitAsync(Long, Token);
     }
 
-    /// <summary>Blocks for longer than a turn may last.</summary>
+    /// <summary>Blocks for longer than the watchdog allows.</summary>
     private void Block(ManualResetEventSlim free)
     {
         _time.Advance(TimeSpan.FromMilliseconds(5));

@@ -9,8 +9,8 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>The client side of a lane, with owners that answer incorrectly, late or never.</summary>
-/// <remarks>Pings are tested in <see cref="LaneInVirtualTimeTests"/>.</remarks>
+/// <summary>Tests the client end of a peer connection with owners that reply incorrectly, late or never.</summary>
+/// <remarks>Keep-alive pings are tested in <see cref="LaneInVirtualTimeTests"/>.</remarks>
 public sealed class PeerLaneFaultTests : IDisposable
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);

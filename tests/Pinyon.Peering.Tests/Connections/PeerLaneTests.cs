@@ -5,7 +5,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>Short requests of many callers over one lane, on a real connection.</summary>
+/// <summary>Tests small requests of many callers over one real peer connection.</summary>
 public sealed class PeerLaneTests : IAsyncLifetime
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);

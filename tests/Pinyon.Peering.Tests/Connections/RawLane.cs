@@ -7,14 +7,14 @@ using Pinyon.Peering.Connections;
 
 namespace Pinyon.Peering.Tests.Connections;
 
-/// <summary>One side of a lane that a test speaks by hand.</summary>
+/// <summary>One end of a peer connection on which a test sends and reads raw frames.</summary>
 internal sealed class RawLane(Socket socket) : IDisposable
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public Socket Socket => socket;
 
-    /// <summary>Connects to a member, and says hello if there is one to say.</summary>
+    /// <summary>Connects to a member, and sends <paramref name="hello"/> if it is given.</summary>
     public static async Task<RawLane> ConnectAsync(Uri address, HelloMessage? hello = null)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 64 << 10 };
@@ -24,7 +24,7 @@ internal sealed class RawLane(Socket socket) : IDisposable
         return lane;
     }
 
-    /// <summary>Takes a connection, reads the hello on it and answers it.</summary>
+    /// <summary>Accepts a connection, reads the client's hello message and replies with its own.</summary>
     public static async Task<RawLane> AcceptAsync(TcpListener listener, HelloMessage? hello = null)
     {
         var lane = new RawLane(await listener.AcceptSocketAsync(Token));
@@ -33,7 +33,7 @@ internal sealed class RawLane(Socket socket) : IDisposable
         return lane;
     }
 
-    /// <summary>All frames of a buffer.</summary>
+    /// <summary>Returns the bytes of all frames in a buffer.</summary>
     public static byte[] ToBytes(FrameBuffer buffer) =>
         [.. Enumerable.Range(0, buffer.BlockCount).SelectMany(block => buffer[block].ToArray())];
 
@@ -64,7 +64,7 @@ internal sealed class RawLane(Socket socket) : IDisposable
         return (frame, await ReadAsync((int)frame.Length));
     }
 
-    /// <summary>Reads the number of the next request. A slow test is pinged before.</summary>
+    /// <summary>Reads the ID of the next request, and skips the pings that a slow test may receive first.</summary>
     public async Task<uint> ReadCallAsync()
     {
         FrameHeader frame;

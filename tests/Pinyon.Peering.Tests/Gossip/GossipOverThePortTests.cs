@@ -13,7 +13,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Gossip;
 
-/// <summary>Gossip over the real port of members, with and without proof of who they are.</summary>
+/// <summary>Tests gossip over a real peer port, with and without member authentication.</summary>
 public sealed class GossipOverThePortTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -105,7 +105,7 @@ public sealed class GossipOverThePortTests
             await client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token);
         }
 
-        one.Connections.ShouldBeLessThan(count / 2);   // it hears a little later that they were closed
+        one.Connections.ShouldBeLessThan(count / 2); // the port notices the closed connections slightly later
     }
 
     [Fact]
@@ -135,11 +135,13 @@ public sealed class GossipOverThePortTests
         ];
     }
 
-    /// <summary>Its clock stands still: on a busy machine a message may take more than its second.</summary>
+    /// <summary>
+    /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
+    /// </summary>
     private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
         new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
 
-    /// <summary>A message that says that a member lives.</summary>
+    /// <summary>Encodes a gossip message that reports a member as alive.</summary>
     private static byte[] Hello(string cluster, string name = "new")
     {
         var member = new Member(name, "127.0.0.1:1") { RunId = 5 };
@@ -151,7 +153,7 @@ public sealed class GossipOverThePortTests
         return GossipCodec.Write(message, cluster);
     }
 
-    /// <summary>A port of members and the gossip behind it.</summary>
+    /// <summary>A peer port with a gossip membership provider.</summary>
     private sealed class GossipingNode : IAsyncDisposable
     {
         private readonly PeerTransport _transport;

@@ -28,7 +28,7 @@ internal sealed class GrpcHost : IAsyncDisposable
     /// <summary>The logged warnings and errors.</summary>
     public IReadOnlyCollection<string> Complaints => _log.Lines;
 
-    /// <summary>The port of a member.</summary>
+    /// <summary>Starts a peer port.</summary>
     public static async Task<GrpcHost> StartAsync(
         IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int port = 0)
     {
@@ -41,13 +41,13 @@ internal sealed class GrpcHost : IAsyncDisposable
             options ?? new PeeringOptions(),
             loggers)
         {
-            Members = static () => [new Member("test", "127.0.0.1:1")],   // so the test is no stranger
+            Members = static () => [new Member("test", "127.0.0.1:1")], // makes the test client a known member
         };
         await server.StartAsync(TestContext.Current.CancellationToken);
         return new GrpcHost(server, new Uri($"http://{server.EndPoint}"), log);
     }
 
-    /// <summary>A web application that speaks HTTP/2 only.</summary>
+    /// <summary>Starts a web application that supports only HTTP/2.</summary>
     public static Task<GrpcHost> StartAsync(Action<IEndpointRouteBuilder> map) =>
         StartAsync(map, host => host.ConfigureKestrel(kestrel => kestrel.Listen(
             IPAddress.Loopback, port: 0, static listen => listen.Protocols = HttpProtocols.Http2)));
@@ -64,13 +64,13 @@ internal sealed class GrpcHost : IAsyncDisposable
         return new GrpcHost(app, new Uri(app.Urls.Single()), log);
     }
 
-    /// <summary>The replies that wait at the port of a member.</summary>
+    /// <summary>The deferred replies of the peer port.</summary>
     public DeferredReplyStore Parked => ((PeerServer)_server).DeferredReplies;
 
-    /// <summary>What others have of the port of a member.</summary>
+    /// <summary>The statistics of the peer port.</summary>
     public PeerPortStatistics Port => ((PeerServer)_server).Statistics;
 
-    /// <summary>Stops the port of a member, which waits for its calls.</summary>
+    /// <summary>Stops the peer port, and waits for its running calls.</summary>
     public Task StopAsync(CancellationToken cancellationToken) => ((PeerServer)_server).StopAsync(cancellationToken);
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

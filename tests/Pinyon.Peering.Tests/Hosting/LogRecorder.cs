@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Peering.Tests.Hosting;
 
-/// <summary>Keeps the warnings and errors of a host.</summary>
+/// <summary>Records the warnings and errors of a host.</summary>
 internal sealed class LogRecorder : ILoggerProvider, ILogger
 {
     private readonly TaskCompletionSource<string> _first = new(TaskCreationOptions.RunContinuationsAsynchronously);

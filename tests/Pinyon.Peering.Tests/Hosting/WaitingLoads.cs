@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Tests.Hosting;
 
-/// <summary>Answers at once with each key as its value, except loads: they wait until their caller leaves.</summary>
+/// <summary>Replies immediately with each key as its value. Only loads wait, until their caller cancels.</summary>
 internal sealed class WaitingLoads : IPeerHandler
 {
     private int _waiting;

@@ -7,7 +7,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Members that check each other, by lane and in bulk.</summary>
+/// <summary>Tests mutual authentication of members on peer connections and bulk connections.</summary>
 public sealed class PeerIdentityTests : IAsyncLifetime
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
@@ -155,7 +155,10 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }
 
-    /// <summary>Asks until it is stopped, each time on a new connection, by lane and in bulk.</summary>
+    /// <summary>
+    /// Sends requests until <paramref name="stopping"/> is cancelled, each time on a new peer connection and a new bulk
+    /// connection.
+    /// </summary>
     private async Task LoadAsync(PeerIdentity identity, SemaphoreSlim answered, CancellationToken stopping)
     {
         for (int i = 0; !stopping.IsCancellationRequested; i++)

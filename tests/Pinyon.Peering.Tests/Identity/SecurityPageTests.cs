@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>The commands of docs/operations/security.md, each as it stands.</summary>
+/// <summary>Runs the commands of docs/operations/security.md unchanged.</summary>
 [Trait("Tier", "integration")]
 public sealed class SecurityPageTests
 {

@@ -13,9 +13,11 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Those who are no members but know everything else, the fingerprint of the ring too.</summary>
+/// <summary>
+/// Tests clients that lack the cluster's credentials but know everything else, including the ring checksum.
+/// </summary>
 /// <remarks>
-/// A node reads, writes, loads, grants leases and moves its clock only for requests that its handler gets.
+/// A node reads, writes, loads, grants leases and advances its clock only for requests that reach its handler.
 /// </remarks>
 public sealed class StrangerTests : IAsyncLifetime
 {
@@ -108,7 +110,7 @@ public sealed class StrangerTests : IAsyncLifetime
         return true;
     }
 
-    /// <returns>Whether a request was answered.</returns>
+    /// <summary>Sends a request with the given client certificate, and returns whether a reply arrived.</summary>
     private async Task<bool> TryAskAsync(X509Certificate2? shown)
     {
         using var client = new TcpClient();

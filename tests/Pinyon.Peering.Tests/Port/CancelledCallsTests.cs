@@ -6,7 +6,7 @@ using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering.Tests.Port;
 
-/// <summary>What the web server sees of the calls of a connection.</summary>
+/// <summary>Tests which of a connection's HTTP/2 calls the guard passes on to Kestrel.</summary>
 public sealed class CancelledCallsTests
 {
     private const byte Headers = 1;

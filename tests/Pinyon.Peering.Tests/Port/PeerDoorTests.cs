@@ -13,7 +13,7 @@ using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Port;
 
-/// <summary>Strangers at the port of members, who take all the places that they can get.</summary>
+/// <summary>Tests the peer port while unauthenticated connections try to use up all of its permits.</summary>
 public sealed class PeerDoorTests
 {
     private const int Strangers = 1_200;
@@ -34,7 +34,7 @@ public sealed class PeerDoorTests
     {
         PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
-        var time = new ManualTimeProvider();   // so that the member cannot wait for the strangers to time out
+        var time = new ManualTimeProvider(); // the unauthenticated connections never time out
         await using GrpcHost host = await GrpcHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
         List<Socket> strangers = [];
@@ -59,7 +59,8 @@ public sealed class PeerDoorTests
         await using GrpcHost host = await GrpcHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
         using var first = new RawLane(await ConnectAsync(host, said));
-        if (said.Length > 0) await first.Socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Token);   // it has a place
+        // waits until it holds a permit
+        if (said.Length > 0) await first.Socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Token);
         List<Socket> others = [];
         for (int i = 0; i < 3; i++) others.Add(await ConnectAsync(host, said));
 
@@ -99,7 +100,8 @@ public sealed class PeerDoorTests
         bool wasRefused = false;
         void StartThread(Action run, Action<Exception> fail)
         {
-            // The second try waits: on a busy machine a stranger's thread may end later than the door expects.
+            // The second attempt waits: on a busy machine, an evicted connection's thread may exit later than the
+            // listener expects.
             wasRefused = !threads.Wait(wasRefused ? Long : TimeSpan.Zero);
             if (wasRefused) throw new IOException("There is no other thread.");
             ConnectionThread.Start(
@@ -147,7 +149,7 @@ public sealed class PeerDoorTests
         return socket;
     }
 
-    /// <returns>0: the connection was closed, or reset.</returns>
+    /// <summary>Returns the number of bytes received, or 0 if the connection was closed or reset.</summary>
     private static async Task<int> ReceiveAsync(Socket socket, byte[] bytes)
     {
         try
@@ -162,7 +164,7 @@ public sealed class PeerDoorTests
 
     private static async Task AskAsync(GrpcHost host, PeerIdentity? identity, int length)
     {
-        // On a busy machine the port needs more than a second for the strangers that came first.
+        // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
         using var transport = new PeerTransport(
             new PeeringOptions { Identity = identity, ConnectTimeout = Long, TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
@@ -171,7 +173,10 @@ public sealed class PeerDoorTests
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }
 
-    /// <summary>Has no memory for a timer, once. So it is with a thread, which a lane needs too.</summary>
+    /// <summary>
+    /// Throws an out-of-memory error once when a timer is created. Starting a connection's thread can fail in the same
+    /// way.
+    /// </summary>
     private sealed class FailingTime : TimeProvider
     {
         private volatile bool _failsNext;

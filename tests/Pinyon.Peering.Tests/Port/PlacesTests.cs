@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Tests.Port;
 
 public sealed class PlacesTests
 {
-    // Upper-case letters are members. Of 24 places, strangers get 3.
+    // Uppercase letters are members. Of 24 permits, unauthenticated connections get 3.
     [Theory]
     [InlineData(3, "a", "", "a")]
     [InlineData(3, "ab", "a", "b")]

@@ -6,7 +6,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Python;
 
-/// <summary>A client in another language, generated from the .proto file, can ask a member.</summary>
+/// <summary>Checks that a Python client that is generated from the .proto file can call a member.</summary>
 [Trait("Tier", "integration")]
 public sealed class GrpcioClientTests
 {

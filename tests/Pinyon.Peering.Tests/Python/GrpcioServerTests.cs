@@ -7,7 +7,7 @@ using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Python;
 
-/// <summary>A member that is written in another language, asked by ours.</summary>
+/// <summary>Tests Pinyon's bulk client against a server that is written in Python.</summary>
 [Trait("Tier", "integration")]
 public sealed class GrpcioServerTests : IAsyncLifetime
 {

@@ -22,7 +22,7 @@ internal sealed class PythonProcess : IDisposable
 
     public static string InOutput(params string[] parts) => Path.Combine([AppContext.BaseDirectory, .. parts]);
 
-    /// <summary>The next line; fails with the script's error output if there is none.</summary>
+    /// <summary>Returns the next line of output. Fails with the script's error output if there is none.</summary>
     public async Task<string> ReadLineAsync(CancellationToken cancellationToken)
     {
         string? line = await _process.StandardOutput.ReadLineAsync(cancellationToken);
@@ -32,7 +32,7 @@ internal sealed class PythonProcess : IDisposable
 
     public Task WriteLineAsync(string line) => _process.StandardInput.WriteLineAsync(line);
 
-    /// <summary>All lines until the script ends, each a JSON object with its case's name.</summary>
+    /// <summary>Reads all remaining lines, each a JSON object, and returns them by case name.</summary>
     public async Task<IReadOnlyDictionary<string, JsonElement>> ReadCasesAsync(CancellationToken cancellationToken)
     {
         Task<string> complaints = _process.StandardError.ReadToEndAsync(cancellationToken);

@@ -4,7 +4,9 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration;
 
-/// <summary>What lets a node in a container do without a shell: its address, its secret and its health check.</summary>
+/// <summary>
+/// Tests the settings that let a node run in a container without a shell: its address, its secret and its health check.
+/// </summary>
 public sealed class ContainerSettingsTests
 {
     [Theory]

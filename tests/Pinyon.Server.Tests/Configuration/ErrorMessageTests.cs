@@ -4,7 +4,7 @@ using Pinyon.Server.Tests.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration;
 
-/// <summary>The exact error messages: one sentence for each mistake, and all of them at once.</summary>
+/// <summary>Checks the exact error messages: one for each mistake, with all mistakes reported together.</summary>
 public sealed class ErrorMessageTests
 {
     [Theory]

@@ -7,7 +7,7 @@ public sealed class HelpTextTests
 {
     private static readonly string[] Lines = HelpText.GetFullHelp().Split('\n');
 
-    /// <summary>The text as if it had one line.</summary>
+    /// <summary>The help text, joined into one line.</summary>
     private static readonly string Words =
         string.Join(' ', HelpText.GetFullHelp().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
 

@@ -4,7 +4,7 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration;
 
-/// <summary>A machine named host7 with 4 GB and all ports free, and a working directory.</summary>
+/// <summary>A fake machine named host7, with 4 GB of memory, all ports free and a working directory.</summary>
 internal sealed class Scene : IDisposable
 {
     private string? _directory;

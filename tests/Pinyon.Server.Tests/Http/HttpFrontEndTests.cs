@@ -7,7 +7,9 @@ using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Tests.Http;
 
-/// <summary>Which dialect answers which request target, and what clients learn when it fails.</summary>
+/// <summary>
+/// Tests which compatibility API serves each request target, and what responses reveal about failures.
+/// </summary>
 public sealed class HttpFrontEndTests : IDisposable
 {
     private const string Secret = "node7 (10.9.8.7:7946)";

@@ -47,7 +47,7 @@ public sealed class KeyPathTests
         fault.Reason.ShouldContain(reason);
     }
 
-    // By number, because test cases with such text do not survive on their way to the runner.
+    // The cases are selected by number, because the test runner cannot serialize text with unpaired surrogates.
     [Theory]
     [InlineData(0xD83D)]
     [InlineData(0xDE00)]

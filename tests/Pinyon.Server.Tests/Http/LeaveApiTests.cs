@@ -7,7 +7,7 @@ using Pinyon.Server.Admin;
 
 namespace Pinyon.Server.Tests.Http;
 
-/// <summary>Who may ask a node to leave, where clients have no tokens.</summary>
+/// <summary>Tests which clients may request a node to leave when tokens are not configured.</summary>
 public sealed class LeaveApiTests : IHostApplicationLifetime, IDisposable
 {
     private readonly TokenAuthenticator _access = new(null, NullLogger.Instance, TimeProvider.System);

@@ -84,7 +84,7 @@ public sealed class LongAnswerTests
         return body.ToArray();
     }
 
-    /// <summary>A stream that returns fewer bytes than it is asked for.</summary>
+    /// <summary>A stream that returns fewer bytes than requested.</summary>
     private sealed class OddPieces(byte[] value) : MemoryStream(value)
     {
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

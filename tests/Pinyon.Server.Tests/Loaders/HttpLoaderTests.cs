@@ -10,7 +10,7 @@ using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Tests.Loaders;
 
-/// <summary>A real HTTP origin, whose answers each test defines.</summary>
+/// <summary>Tests the loader against a real HTTP origin, whose responses each test defines.</summary>
 public sealed class HttpLoaderTests : IAsyncLifetime
 {
     private const int MaxBytes = 100;

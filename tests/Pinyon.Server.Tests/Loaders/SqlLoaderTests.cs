@@ -10,7 +10,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Loaders;
 
-/// <summary>The same promises with real SQLite, PostgreSQL and MariaDB.</summary>
+/// <summary>Runs the same tests against real SQLite, PostgreSQL and MariaDB databases.</summary>
 [Trait("Tier", "integration")]
 public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassFixture<SqlLoaderTests.Databases>
 {

@@ -6,10 +6,12 @@ using Pinyon.Tests.Membership;
 
 namespace Pinyon.Server.Tests.Membership;
 
-/// <summary>The conformance kit over a file, and what becomes of files that cannot be used.</summary>
+/// <summary>
+/// Runs the membership conformance tests against a members file, and tests files that are invalid or unreadable.
+/// </summary>
 public sealed class FileMembershipTests : MembershipTests, IDisposable
 {
-    /// <summary>Reads of a file until a change of it counts.</summary>
+    /// <summary>The number of times that the file is read before a change takes effect.</summary>
     private const int Reads = 3;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -222,7 +224,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
     private void Write(string text) => System.IO.File.WriteAllText(File, $"{text}\n");
 
-    /// <summary>Lets so many seconds pass, in each of which the file is read once.</summary>
+    /// <summary>Advances the clock by a number of seconds. The file is read once per second.</summary>
     private void Pass(int seconds)
     {
         for (int i = 0; i < seconds; i++) _time.Advance(Second);

@@ -2,7 +2,7 @@ using Pinyon.Store.Budget;
 
 namespace Pinyon.Store.Tests.Budget;
 
-/// <summary>The limits of a made-up machine: a folder with the files that Linux would show.</summary>
+/// <summary>Tests the reader on a folder that imitates the Linux files for memory and cgroups.</summary>
 public sealed class LinuxLimitsTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("pinyon").FullName;

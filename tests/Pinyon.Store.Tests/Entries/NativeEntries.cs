@@ -3,7 +3,7 @@ using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Tests.Entries;
 
-/// <summary>A shard's memory without a shard, for tests of what works on entries.</summary>
+/// <summary>The memory of a shard without the shard itself, for tests of structures that operate on entries.</summary>
 internal sealed class NativeEntries
 {
     private const int PageBytes = 64 << 10;
@@ -24,7 +24,7 @@ internal sealed class NativeEntries
 
     public SlabAllocator Pages { get; }
 
-    /// <summary>Writes an entry that nothing knows of.</summary>
+    /// <summary>Writes an entry without adding it to any index or policy.</summary>
     public uint Write(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default, in WriteOptions options = default)
     {
         var shape = EntryShape.Create(key.Length, value.Length, in options, Memory.Classes);

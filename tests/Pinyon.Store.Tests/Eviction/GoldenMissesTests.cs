@@ -4,7 +4,9 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>Exactly as many misses as independent implementations had on recorded requests.</summary>
+/// <summary>
+/// Checks that each policy has exactly as many misses on recorded traces as independent implementations.
+/// </summary>
 [Trait("Tier", "full")]
 public sealed class GoldenMissesTests
 {

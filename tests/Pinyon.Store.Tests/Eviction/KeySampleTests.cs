@@ -59,7 +59,8 @@ public sealed class KeySampleTests
     [Fact]
     public void Scaled_LoopALittleLargerThanTheCache_NeverHoldsTheWholeLoop()
     {
-        // The cache holds all of the loop but 30 keys. By the promised share alone, half of all samples would fit.
+        // The cache holds all but 30 keys of the loop. If the capacity were scaled by the nominal sampling rate, half
+        // of all samples would fit.
         const int Loop = 1030;
         for (uint seed = 0; seed < 50; seed++)
         {

@@ -3,7 +3,7 @@ using Pinyon.Store.Tests.Kit;
 namespace Pinyon.Store.Tests.Eviction;
 
 /// <summary>
-/// Exact least recently used, in a store in one piece: three entries by count, or three that fill it.
+/// Tests exact LRU order in a store with one shard, which holds three entries, limited either by count or by size.
 /// </summary>
 public sealed class LruTests : IDisposable
 {

@@ -3,7 +3,10 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>InnoDB's rule by pictures: capacity for sixteen, so six are old and ten young, plus or minus one.</summary>
+/// <summary>
+/// Tests InnoDB's midpoint insertion by example. The capacity is sixteen entries: six old and ten young, plus or minus
+/// one.
+/// </summary>
 public sealed class MidpointLruPolicyTests : IDisposable
 {
     private const int Room = 16;
@@ -138,11 +141,11 @@ public sealed class MidpointLruPolicyTests : IDisposable
         }
     }
 
-    // The old one that came last: the one after it went over to the young part, to keep the midpoint where it is.
+    // Returns the newest old entry. The entry after it moved to the young list to keep the midpoint in position.
     private static int LastIn() => Room - 1;
 
     private void Hit(int number) => _policy.RecordHit(FakeEntries.Reference(number), (ulong)number, _now);
 
-    // The check walks from front to back, so what it has seen tells the order.
+    // The consistency check walks from front to back, so it returns the entries in list order.
     private string Order() => string.Join(' ', _policy.CheckConsistency([]).Select(FakeEntries.Number));
 }

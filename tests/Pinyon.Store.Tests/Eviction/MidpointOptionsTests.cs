@@ -36,7 +36,7 @@ public sealed class MidpointOptionsTests
         });
         for (int i = 0; i <= 100; i++) store.Put($"key{i}", "value");
         for (int i = 0; i <= 100; i++) store.Get($"key{i}");
-        store.Put("last", "value");   // the policy learns of all reads before it evicts
+        store.Put("last", "value"); // the policy processes buffered reads before it evicts
         return store.Statistics;
     }
 }

@@ -4,7 +4,9 @@ using Pinyon.HitRates.Traces;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>Offline optimum: as many misses as independent implementations had with entries of one size.</summary>
+/// <summary>
+/// Checks that the offline optimum has as many misses as independent implementations, for entries of equal size.
+/// </summary>
 public sealed class OptimumTests
 {
     [Theory]

@@ -2,7 +2,7 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>Every policy by its name, for tests that hold for all of them.</summary>
+/// <summary>Creates each policy by name, for tests that apply to all policies.</summary>
 internal static class PolicyMaker
 {
     public static TheoryData<string> Names => [.. EvictionPolicies.Names];

@@ -6,7 +6,7 @@ namespace Pinyon.Store.Tests.Eviction;
 /// <summary>Applies random shard operations to a policy and tracks what it must hold.</summary>
 internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, int slots, Random random, int mostCharge)
 {
-    // The header of an entry has more, but not all of them are the policy's for ever.
+    // An entry's header has more bits, but not all of them are reserved for the policy.
     private const int BitsLimit = 1 << 4;
 
     private readonly Dictionary<int, int> _charges = [];
@@ -22,7 +22,7 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
         while (policy.TotalCharge > policy.Capacity) Evict(now);
     }
 
-    /// <summary>The faults found, as sentences.</summary>
+    /// <summary>Returns a message for each inconsistency.</summary>
     public List<string> Faults()
     {
         List<string> faults = [];

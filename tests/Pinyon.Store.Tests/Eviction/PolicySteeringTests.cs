@@ -34,7 +34,8 @@ public sealed class PolicySteeringTests
         var steering = new WTinyLfuTuner(Entries, Entries);
         Run(steering, request => (uint)(request % (Entries * 2)), 100 * Entries);
 
-        // In twelve fillings. A hundred fillings of evidence would hold it back for longer.
+        // The tuner must switch within twelve cache fills. If it remembered all hundred earlier fills, it would take
+        // longer.
         Run(steering, request => (uint)(100_000 + (request % 2 == 0 ? request : request - 801)), 12 * Entries);
 
         steering.Parameters.WindowFraction.ShouldBeGreaterThan(0.6);

@@ -3,7 +3,10 @@ using Pinyon.Store.Eviction;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>The three queues by example: capacity for ten, one of them small, entries numbered in order.</summary>
+/// <summary>
+/// Tests the three queues by example. The capacity is ten entries, one of them in the small queue. Entries are numbered
+/// in insertion order.
+/// </summary>
 public sealed class S3FifoPolicyTests : IDisposable
 {
     private readonly FakeEntries _entries = new(40);

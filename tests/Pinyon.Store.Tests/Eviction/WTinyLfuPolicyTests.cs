@@ -6,7 +6,9 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Eviction;
 
-/// <summary>The promises of the default policy: scan resistance, an adapting window, bounded overhead.</summary>
+/// <summary>
+/// Tests the properties of the default policy: scan resistance, an adaptive window and bounded overhead.
+/// </summary>
 public sealed class WTinyLfuPolicyTests
 {
     private const int Room = 1000;
@@ -61,7 +63,7 @@ public sealed class WTinyLfuPolicyTests
     [Fact]
     public void Loop_FollowedByAnother_IsForgotten()
     {
-        // What the strict gate keeps was requested often once. The clock hand takes that away.
+        // Strict admission retains entries that were once popular. Aging by the clock hand removes that advantage.
         using PolicyCache cache = Make();
         const int Loop = Room * 3 / 2;
         for (int i = 0; i < 100_000; i++) cache.Ask((uint)(i % Loop), i);
@@ -77,9 +79,10 @@ public sealed class WTinyLfuPolicyTests
     [Fact]
     public void Window_ThatWasAllInAStore_GivesBackWhenAScanRunsThrough()
     {
-        // A full shard reports most hits between a write and its victim: the window has to shrink then too. LRU forgets
-        // each of the hot keys before it is requested again. Which keys the shadows see depends on the hash, which no
-        // two processes share; a shard of this size is shadowed whole, so every set of keys must do.
+        // A full shard reports most hits between a write and its eviction, so the window must be able to shrink then
+        // too. LRU evicts each hot key before it is requested again. The keys that the shadow caches sample depend on
+        // the hash, which differs per process. A shard of this size is sampled completely, so the test must pass for
+        // every key set.
         int[] hits = [.. Enumerable.Range(0, Tier.Size(usual: 2, full: 20)).Select(HitsAfterAScan)];
 
         hits.ShouldAllBe(count => count > LastHot / 2, string.Join(", ", hits));
@@ -149,7 +152,7 @@ public sealed class WTinyLfuPolicyTests
     private static PolicyCache Make() =>
         new(Room, unique: 120_000, seed: 3, entries => new WTinyLfuPolicy(entries, Room, Room));
 
-    /// <summary>Hits among the last requests for hot keys, while a scan runs through.</summary>
+    /// <summary>Returns the hits among the last requests for hot keys during a scan.</summary>
     private static int HitsAfterAScan(int keySet)
     {
         const int Hot = Room / 2;

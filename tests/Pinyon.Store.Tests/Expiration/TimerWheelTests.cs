@@ -95,7 +95,7 @@ public sealed class TimerWheelTests
                     break;
                 default:
                     now += Distance(random);
-                    // Sometimes a walk is broken off, as by a small maxWork, and taken up later.
+                    // Sometimes interrupts the walk, as a small maxWork would, and resumes it later.
                     int steps = random.Next(2) == 0 ? random.Next(5) : int.MaxValue;
                     List<uint> fired = Fire(wheel, now, steps);
                     fired.TrueForAll(entry => EndOf(entry) <= now).ShouldBeTrue($"seed {seed}, step {step}");

@@ -44,7 +44,7 @@ public sealed class EntryIndexTests
         Find(index, [1]).ShouldBe(sought);
     }
 
-    // What the index takes at any size, in bytes for each entry: the sum of its pages, half-used ones included.
+    // Measures the bytes per entry at every size, counting all pages of the index, including partly used ones.
     [Fact]
     public void Index_AnySize_StaysBelowSevenBytesPerEntry()
     {
@@ -80,7 +80,7 @@ public sealed class EntryIndexTests
         }
         while (position != 0);
 
-        met.ShouldBe((long)entries << shardBits);   // every shard's part of the space shows this index again
+        met.ShouldBe((long)entries << shardBits); // the index is visited once per shard's hash range
     }
 
     [Fact]

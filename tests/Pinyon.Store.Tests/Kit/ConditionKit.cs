@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>Each condition against no entry and against one of version 5.</summary>
+/// <summary>Tests each write condition against a missing entry and against an entry with version 5.</summary>
 public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Ended = 100;

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>What a scan with a filter promises.</summary>
+/// <summary>Tests scans with a filter.</summary>
 public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
@@ -48,7 +48,10 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         seen.Values.ShouldAllBe(entry => entry.Value.Length == entry.Key.Length);
     }
 
-    /// <summary>While others write, remove and grow: every entry that stays is met, and no key is torn.</summary>
+    /// <summary>
+    /// While other threads write, remove and grow the store, the scan visits every entry that remains and sees no torn
+    /// key.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -110,7 +113,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         while (cursor != 0);
     }
 
-    // A key tells how long it is and what its letters are, so that half of one shows.
+    // A key encodes its own length and letters, so that a torn key is detected.
     private static string KeyOf(int number)
     {
         int length = number % 50 == 0 ? 3000 + number : 10 + number % 40;

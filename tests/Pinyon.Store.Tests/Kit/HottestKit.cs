@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>The most read keys.</summary>
+/// <summary>Tests the tracking of the most frequently read keys.</summary>
 public abstract class HottestKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>Values that are written and read in pieces.</summary>
+/// <summary>Tests large values, which are written and read in segments.</summary>
 public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long Budget = 8 << 20;
@@ -151,7 +151,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
     [Theory]
     [InlineData(10)]
-    [InlineData(100_000)]   // three of them fit what one shard may lend, if chance puts all of them there
+    [InlineData(100_000)] // three of these fit one shard's pin limit, should they all hash to it
     public void Pin_EntryRemovedReplacedOrEvicted_StaysAsItWas(int length)
     {
         EntryStore store = Create(Budget);

@@ -33,7 +33,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
             ShouldAccountForEverything(statistics, where);
             if (step % 50 != 0) continue;
 
-            // At time 0 nothing has expired yet, so the scan shows what is held, not only what is alive.
+            // At time 0 nothing has expired, so the scan returns every stored entry, not only the live ones.
             ScanList held = store.ScanAll(64, now: 0, withTombstones: true);
             store.CheckConsistency().ShouldBeEmpty(where);
             held.Keys.ShouldBeUnique();

@@ -1,7 +1,8 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>
-/// A reader whose entry changes once at the worst moment: after it saw the info and before it gets the bytes.
+/// A sink that changes its entry once, at the worst moment: after it receives the entry's info and before it receives
+/// the bytes.
 /// </summary>
 internal struct OvertakenSink(Action overtake) : IEntrySink
 {

@@ -96,7 +96,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(5)]
     [InlineData(300)]
-    [InlineData(100_000)]   // in pieces
+    [InlineData(100_000)] // stored in segments
     public void Read_SinkThatTakesFirstBytes_GetsThoseAndTheWholeLength(int length)
     {
         EntryStore store = Create();
@@ -255,7 +255,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
         statistics.Gets.ShouldBe(2);
     }
 
-    // The wait is a guard against a deadlock alone: a store without one never comes near it.
+    // The timeout only guards against a deadlock. A correct store never comes close to it.
     private static void OnAnotherThread(Action action)
     {
         var thread = new Thread(() => action()) { IsBackground = true };

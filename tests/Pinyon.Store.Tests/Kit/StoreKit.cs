@@ -15,7 +15,7 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>A store that is large enough never to evict.</summary>
+    /// <summary>Creates a store that is large enough never to evict.</summary>
     private protected EntryStore Create() => Create(Roomy);
 
     private protected EntryStore Create(long budget) => Create(new StoreOptions { BudgetBytes = budget });
@@ -27,7 +27,9 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
         return store;
     }
 
-    /// <summary>What a store of such a budget charges for one entry, whatever else it holds.</summary>
+    /// <summary>
+    /// Returns the charge of one entry in a store with the given budget, independent of other entries.
+    /// </summary>
     private protected long ChargeOf(int keyLength, in EntryInfo info, long budget = Roomy)
     {
         var options = new WriteOptions(
@@ -42,7 +44,7 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
         if (info.IsTombstone) probe.Delete(key, options);
         else probe.Put(key, new string('v', (int)info.Length), options).Status.ShouldBe(WriteStatus.Stored);
         charge = probe.Statistics.Bytes - before;
-        probe.Put(key, "", new WriteOptions(1));   // in the place of a tombstone too
+        probe.Put(key, "", new WriteOptions(1)); // also replaces a tombstone
         probe.Delete(key);
         return _charges[shape] = charge;
     }

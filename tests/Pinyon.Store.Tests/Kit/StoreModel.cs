@@ -6,7 +6,7 @@ internal sealed class StoreModel
     private readonly Dictionary<string, ModelEntry> _entries = [];
     private readonly Dictionary<string, ModelEntry> _tombstones = [];
 
-    /// <summary>The only floor; what a test raises it to, or what a store had to raise it to.</summary>
+    /// <summary>The model's single tombstone watermark, which either the test or the store has raised.</summary>
     public ulong Floor { get; set; }
 
     public int Count(long now) => Keys(now).Count();

@@ -33,7 +33,7 @@ internal static class StoreTexts
     public static WriteResult Renew(this EntryStore store, string key, WriteOptions options, long now = 0) =>
         store.SetExpiration(new EntryKey(key.Bytes()), in options, now);
 
-    /// <summary>A whole scan in steps of <paramref name="count"/>.</summary>
+    /// <summary>Runs a complete scan in steps of <paramref name="count"/>.</summary>
     public static ScanList ScanAll(
         this EntryStore store, int count = 10, long now = 0, bool withTombstones = false)
     {

@@ -1,6 +1,6 @@
 namespace Pinyon.Store.Tests.Kit;
 
-/// <summary>Tombstones of removals, and what happens when there are too many (COHERENCE R8).</summary>
+/// <summary>Tests the tombstones that removals leave, and the watermark that rises when there are too many.</summary>
 public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
 {
     private const long End = 1000;
@@ -206,7 +206,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         store.Put("key", "other", newer).ShouldBe(new WriteResult(WriteStatus.Stored, 6));
         store.Renew("key", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 6));
         store.Delete("key", newer).ShouldBe(new WriteResult(WriteStatus.Removed, 0));
-        store.Statistics.Tombstones.ShouldBe(1);   // some writers pass the floor
+        store.Statistics.Tombstones.ShouldBe(1); // some writers may bypass the watermark
     }
 
     [Theory]

@@ -3,7 +3,8 @@ namespace Pinyon.Store.Tests.Kit;
 /// <summary>A value whose length and bytes follow from key and version, so that a torn one is detected.</summary>
 internal static class WitnessValue
 {
-    // Four lengths only: most writes meet a value of their own length, the likeliest to be written over in place.
+    // Uses only four lengths, so that many writes replace a value of equal length, which the store is most likely to
+    // overwrite in place.
     public static int Length(int key, ulong version) => 1000 * (int)((version + (ulong)key) % 4);
 
     public static Span<byte> Fill(Span<byte> buffer, int key, ulong version)

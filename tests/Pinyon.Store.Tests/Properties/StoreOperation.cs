@@ -12,10 +12,10 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
 {
     private string Name => $"key{Key}";
 
-    // Of two lengths the greater value is the longer or the later letter, so that ties go both ways.
+    // The letter varies with the length, so that either the longer or the shorter value can win a version tie.
     private string Value => new((char)('a' + Length % 7), Length);
 
-    /// <summary>Makes any operation of a number.</summary>
+    /// <summary>Creates a pseudo-random operation from a number.</summary>
     public static StoreOperation Of(int number)
     {
         var random = new Random(number);
@@ -34,7 +34,7 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
             options with { IsMarked = random.Next(2) == 0 });
     }
 
-    /// <summary>Applies it to both and compares the results.</summary>
+    /// <summary>Applies the operation to the store and the model, and compares the results.</summary>
     internal void Run(EntryStore store, StoreModel model, long now)
     {
         WriteOptions options = Options with { ExpiresAt = Options.ExpiresAt == 0 ? 0 : now + Options.ExpiresAt };

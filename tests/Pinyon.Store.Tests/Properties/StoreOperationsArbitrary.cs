@@ -3,7 +3,7 @@ using FsCheck.Fluent;
 
 namespace Pinyon.Store.Tests.Properties;
 
-/// <summary>Lists of any operations, which shrink by leaving operations out.</summary>
+/// <summary>Generates random lists of operations, and shrinks a list by removing operations.</summary>
 internal static class StoreOperationsArbitrary
 {
     private const int Longest = 150;
@@ -13,7 +13,7 @@ internal static class StoreOperationsArbitrary
 
     private static Gen<StoreOperation> Any => Gen.Choose(0, int.MaxValue - 1).Select(StoreOperation.Of);
 
-    // First a half, then a quarter, … then one at a time, each from every place.
+    // Removes half of the list, then a quarter, and so on down to single operations, at every position.
     private static IEnumerable<StoreOperation[]> Shrink(StoreOperation[] operations)
     {
         for (int cut = operations.Length / 2; cut > 0; cut /= 2)

@@ -3,7 +3,9 @@ using Pinyon.HitRates.Streams;
 
 namespace Pinyon.Store.Tests.Streams;
 
-/// <summary>The default policy on streams of our own: never far from the best of LRU, D20 and LIRS.</summary>
+/// <summary>
+/// Checks that the default policy stays close to the best of LRU, D20 and LIRS on synthetic request streams.
+/// </summary>
 public sealed class StreamsTests
 {
     public static TheoryData<string> Names => [.. StreamKinds.Names];

@@ -3,10 +3,10 @@ using System.Net.Sockets;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 
-/// <summary>Makes what has the name of a file and is none.</summary>
+/// <summary>Creates file system entries that are not regular files.</summary>
 internal static class OddFiles
 {
-    /// <summary>A named pipe: opening it to read waits for a writer.</summary>
+    /// <summary>Creates a named pipe. Opening it for reading blocks until there is a writer.</summary>
     public static async Task MakePipeAsync(string path)
     {
         using var made = Process.Start("mkfifo", [path]);
@@ -14,7 +14,7 @@ internal static class OddFiles
         made.ExitCode.ShouldBe(0);
     }
 
-    /// <summary>A socket of this machine, which stays after the listener is gone.</summary>
+    /// <summary>Creates a Unix domain socket, whose file remains after the socket is closed.</summary>
     public static Socket MakeSocket(string path)
     {
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);

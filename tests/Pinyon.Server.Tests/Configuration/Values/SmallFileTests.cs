@@ -4,7 +4,7 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 
-/// <summary>Whatever a name stands for: its content, or a sentence, and at once.</summary>
+/// <summary>Checks that reading any kind of path promptly returns either the content or an error message.</summary>
 public sealed class SmallFileTests : IDisposable
 {
     private const string NoFile = "cannot be read: it is a pipe or a device, not a regular file";

@@ -61,7 +61,7 @@ public sealed class LimitedListenerTests
     private LimitedConnectionListener Listener(int most, params Func<ConnectionContext?>[] accepted) =>
         new(new Script(accepted), new ClientConnectionLimiter(most), NullLogger.Instance, _time);
 
-    /// <summary>What accepting brings, one after the other.</summary>
+    /// <summary>A listener that returns a scripted sequence of accept results.</summary>
     private sealed class Script(Func<ConnectionContext?>[] accepted) : IConnectionListener
     {
         private int _next;
