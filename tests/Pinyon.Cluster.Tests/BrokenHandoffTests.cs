@@ -7,7 +7,7 @@ namespace Pinyon.Cluster.Tests;
 [CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class BrokenHandoffTests(ITestOutputHelper output)
 {
-    private const string Alone = "broken hand-off";
+    private const string Alone = "interrupted migration";
 
     private const int Entries = 40_000;
 

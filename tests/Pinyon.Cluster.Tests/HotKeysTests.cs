@@ -54,7 +54,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
         if (TimesDown(cluster, owner) > downAtStart)
         {
             output.WriteLine($"{owner.Name} counted as down");
-            HotKeysClient.RecordChange(_history, "a stand-in", frozen);
+            HotKeysClient.RecordChange(_history, "a fallback node", frozen);
         }
 
         _history.Check(Consistency.Register);

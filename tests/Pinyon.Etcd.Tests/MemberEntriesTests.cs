@@ -21,7 +21,8 @@ public sealed class MemberEntriesTests
     // Suspicion is local to each node. A member that was read as suspect from etcd would never be removed.
     [Fact]
     public void Entry_ThatSaysSuspect_IsAlive() =>
-        MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
+        MemberRegistrationCodec.Deserialize(
+            "b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
             .ShouldNotBeNull().State.ShouldBe(MemberState.Alive);
 
     [Fact]

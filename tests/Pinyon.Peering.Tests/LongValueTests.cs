@@ -9,7 +9,7 @@ namespace Pinyon.Peering.Tests;
 [CollectionDefinition(Alone, DisableParallelization = true)]
 public sealed class LongValueTests : IAsyncDisposable
 {
-    private const string Alone = "long values";
+    private const string Alone = "large values";
 
     /// <summary>A value size that exceeds the flow-control windows and buffers of a connection.</summary>
     private const int Long = 12 << 20;

@@ -104,7 +104,8 @@ public sealed class MembersComeAndGoTests : IAsyncLifetime
     /// slots.
     /// </summary>
     private Task ClosedAsync() =>
-        EventuallyAsync(() => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
+        EventuallyAsync(
+            () => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
 
     private static int Alive(List<WeakReference> links)
     {

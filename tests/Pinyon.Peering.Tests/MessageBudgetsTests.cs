@@ -343,7 +343,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     private async Task OwnerHoldsOneAsync(Task calling)
     {
-        while (Owners.RequestsReceived.Statistics.Bytes != Large || _ownersTime.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout)
+        while (Owners.RequestsReceived.Statistics.Bytes != Large
+            || _ownersTime.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout)
         {
             calling.IsCompleted.ShouldBeFalse();
             await Task.Yield();

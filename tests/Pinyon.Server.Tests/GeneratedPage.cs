@@ -12,7 +12,7 @@ internal static class GeneratedPage
         string made = make(File.ReadAllText(path));
         if (Environment.GetEnvironmentVariable("PINYON_APPROVE") is "1") File.WriteAllText(path, made);
 
-        File.ReadAllText(path).ShouldBe(made, "run this test with PINYON_APPROVE=1 to write the page anew");
+        File.ReadAllText(path).ShouldBe(made, "run this test with PINYON_APPROVE=1 to regenerate the page");
     }
 
     private static string Root()

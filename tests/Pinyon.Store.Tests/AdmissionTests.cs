@@ -169,7 +169,8 @@ public sealed class AdmissionTests
 
     private static WriteStatus WriteDraft(EntryStore store, string key, string value, long now)
     {
-        BeginWriteStatus begun = store.BeginWrite(new EntryKey(key.Bytes()), value.Length, now, out UncommittedEntry? draft);
+        BeginWriteStatus begun =
+            store.BeginWrite(new EntryKey(key.Bytes()), value.Length, now, out UncommittedEntry? draft);
         if (begun != BeginWriteStatus.Started) return WriteStatus.TooLarge;
         using (draft)
         {

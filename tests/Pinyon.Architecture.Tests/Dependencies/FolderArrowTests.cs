@@ -62,7 +62,8 @@ public sealed class FolderArrowTests
         "Pinyon.Server.Http.Requests.RequestError",
     ];
 
-    private static string[] BehindKeyspace => ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
+    private static string[] BehindKeyspace =>
+        ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
 
     [Fact]
     public void Product_EveryFolder_KnowsOnlyWhatItMay() =>

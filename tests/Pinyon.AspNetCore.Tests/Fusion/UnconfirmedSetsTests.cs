@@ -34,7 +34,10 @@ public sealed class UnconfirmedSetsTests : IDisposable
     {
         for (int round = 0; round < 2; round++)
         {
-            for (char key = 'a'; key < 'f'; key++) await FailAsync(new string(key, NotificationRetryQueue.MaxBytes / 7), 1);
+            for (char key = 'a'; key < 'f'; key++)
+            {
+                await FailAsync(new string(key, NotificationRetryQueue.MaxBytes / 7), 1);
+            }
 
             Heal().Count.ShouldBe(3);
         }

@@ -47,7 +47,10 @@ internal sealed class Application : ILogger, ILoggerProvider
         }
 
         await all[0].Node.GetGroup("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
-        foreach (Application each in all) (await each.Node.GetGroup("default").GetAsync("pine", Token)).ShouldNotBeNull();
+        foreach (Application each in all)
+        {
+            (await each.Node.GetGroup("default").GetAsync("pine", Token)).ShouldNotBeNull();
+        }
     }
 
     private bool IsSettled => Node.Statistics is { LinksDown: 0, Migration: { SlotsMigrating: 0, SlotsImporting: 0 } };

@@ -228,7 +228,8 @@ public sealed class FailSafeTests
             for (int i = 0; i < 50; i++)
             {
                 await trio.A.SetAsync($"ab{i}", i);
-                lives.Add((await trio.Nodes[0].GetGroup("hybrid").GetAsync($"ab{i}"))!.Value.TimeToLive!.Value / Second);
+                lives.Add(
+                    (await trio.Nodes[0].GetGroup("hybrid").GetAsync($"ab{i}"))!.Value.TimeToLive!.Value / Second);
             }
 
             lives.ShouldAllBe(life => life >= 20 && life <= 30);

@@ -64,7 +64,8 @@ public sealed class UseClusterTests : IAsyncLifetime
         .GetRequiredService<HybridCache>()
         .GetOrCreateAsync("pine", _ => ValueTask.FromResult(made), cancellationToken: Token);
 
-    private static CacheGroup GroupOf(IHost host, string name) => host.Services.GetRequiredKeyedService<CacheGroup>(name);
+    private static CacheGroup GroupOf(IHost host, string name) =>
+        host.Services.GetRequiredKeyedService<CacheGroup>(name);
 
     private IHost Build(params string[] groups)
     {

@@ -26,7 +26,8 @@ public sealed class DamagedMessageTests
 
             for (int i = 0; i < request.Length; i++)
             {
-                RequestCodec.Read(request[..i], out PeerRequest? read).ShouldNotBe(ProtocolError.None, $"{operation}, {i}");
+                RequestCodec.Read(request[..i], out PeerRequest? read)
+                    .ShouldNotBe(ProtocolError.None, $"{operation}, {i}");
                 read.ShouldBeNull();
             }
 

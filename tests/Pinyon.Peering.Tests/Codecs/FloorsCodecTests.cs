@@ -23,7 +23,8 @@ public sealed class FloorsCodecTests
         KeyValuePair<ulong, ulong>[] tags =
             [.. Enumerable.Range(0, count).Select(i => KeyValuePair.Create((ulong)i, (ulong)(i + 1)))];
 
-        WatermarksCodec.Read(BytesOf(Floors with { Tags = tags }), out GroupWatermarks? read).ShouldBe(ProtocolError.None);
+        WatermarksCodec.Read(BytesOf(Floors with { Tags = tags }), out GroupWatermarks? read)
+            .ShouldBe(ProtocolError.None);
 
         (read!.Group, read.All, read.OtherTags).ShouldBe(("pine", 0x11UL, 0x22UL));
         read.Tags.ShouldBe(tags);

@@ -73,7 +73,8 @@ internal static class Messages
     /// <inheritdoc cref="TextOf(PeerRequest)"/>
     public static string TextOf(PeerReply reply)
     {
-        var text = new StringBuilder().Append((reply.RingChecksum, reply.Clock, reply.LeaseId, reply.LeaseMilliseconds));
+        var text =
+            new StringBuilder().Append((reply.RingChecksum, reply.Clock, reply.LeaseId, reply.LeaseMilliseconds));
         foreach (PeerResult result in reply.Results)
         {
             PeerScanPage? page = result.Page;

@@ -16,7 +16,8 @@ public sealed class ReplyCodecTests
         {
             PeerReply reply = Messages.AnyReply(random);
 
-            ReplyCodec.Read(Messages.BytesOf(reply), out PeerReply? read).ShouldBe(ProtocolError.None, $"seed {Seed}, {i}");
+            ReplyCodec.Read(Messages.BytesOf(reply), out PeerReply? read)
+                .ShouldBe(ProtocolError.None, $"seed {Seed}, {i}");
 
             Messages.TextOf(read!).ShouldBe(Messages.TextOf(reply), $"seed {Seed}, round {i}");
         }
@@ -59,7 +60,8 @@ public sealed class ReplyCodecTests
 
         ReplyCodec.Read(Damage.WithHeader(bytes, length), out PeerReply? read).ShouldBe(ProtocolError.None);
 
-        (read!.RingChecksum, read.Clock, read.LeaseId, read.LeaseMilliseconds).ShouldBe((ring, clock, lease, leaseTime));
+        (read!.RingChecksum, read.Clock, read.LeaseId, read.LeaseMilliseconds)
+            .ShouldBe((ring, clock, lease, leaseTime));
         read.Results.Single().Status.ShouldBe(PeerStatus.Stored);
     }
 

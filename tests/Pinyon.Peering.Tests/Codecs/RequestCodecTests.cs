@@ -78,7 +78,8 @@ public sealed class RequestCodecTests
     [Fact]
     public void Read_ShorterHeader_HasZerosAtItsEnd()
     {
-        PeerHeader header = new(ulong.MaxValue, ulong.MaxValue, IsFinal: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
+        PeerHeader header =
+            new(ulong.MaxValue, ulong.MaxValue, IsFinal: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
         byte[] bytes = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [new PeerItem("k")]));
         (int Length, PeerHeader Expected)[] cases =
         [
@@ -125,7 +126,8 @@ public sealed class RequestCodecTests
             (2, (byte)Messages.Operations.Length), (2, 255), (3, 4), (3, 128), (fields + 1, 8), (fields + 1, 128),
         })
         {
-            RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read).ShouldBe(ProtocolError.Unsupported);
+            RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read)
+                .ShouldBe(ProtocolError.Unsupported);
             read.ShouldBeNull();
         }
     }
@@ -138,10 +140,13 @@ public sealed class RequestCodecTests
         Judge(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
         Judge(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
         Judge(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
-        Judge(request with { Header = Header with { LeaseHolder = new string('ß', 255) } }).ShouldBe(ProtocolError.None);
-        Judge(request with { Header = Header with { LeaseHolder = new string('h', 256) } }).ShouldBe(ProtocolError.BadLeaseHolder);
+        Judge(request with { Header = Header with { LeaseHolder = new string('ß', 255) } })
+            .ShouldBe(ProtocolError.None);
+        Judge(request with { Header = Header with { LeaseHolder = new string('h', 256) } })
+            .ShouldBe(ProtocolError.BadLeaseHolder);
         byte[] bytes = Messages.BytesOf(request);
-        RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _).ShouldBe(ProtocolError.Malformed, "the group is not UTF-8");
+        RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _)
+            .ShouldBe(ProtocolError.Malformed, "the group is not UTF-8");
     }
 
     [Fact]

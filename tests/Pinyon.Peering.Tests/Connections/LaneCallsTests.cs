@@ -92,7 +92,8 @@ public sealed class LaneCallsTests
     internal async Task Call_ThatIsCancelled_SaysSoIfTheOtherSideMayWait(PeerOperation operation, bool isTold)
     {
         List<uint> left = [];
-        var calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time) { OnLoadCancelled = left.Add };
+        var calls = new PendingRequests(
+            static () => new TimeoutException(), observer: null, _time) { OnLoadCancelled = left.Add };
         using var leaving = new CancellationTokenSource();
         calls.TryAdd(Request with { Operation = operation }, Second, out PendingRequest? call).ShouldBeTrue();
         uint number = call.Id;

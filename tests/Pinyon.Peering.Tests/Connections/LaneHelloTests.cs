@@ -16,10 +16,12 @@ public sealed class LaneHelloTests
 
         for (int length = 0; length < bytes.Length; length++)
         {
-            HelloMessage.Read(bytes.AsSpan(0, length), out _, out _).ShouldBe(FrameReadStatus.NeedMoreData, $"{length} bytes");
+            HelloMessage.Read(bytes.AsSpan(0, length), out _, out _)
+                .ShouldBe(FrameReadStatus.NeedMoreData, $"{length} bytes");
         }
 
-        HelloMessage.Read([.. bytes, 1, 2, 3], out HelloMessage? read, out int taken).ShouldBe(FrameReadStatus.Complete);
+        HelloMessage.Read([.. bytes, 1, 2, 3], out HelloMessage? read, out int taken)
+            .ShouldBe(FrameReadStatus.Complete);
         read.ShouldBe(Hello);
         taken.ShouldBe(bytes.Length);
     }

@@ -225,12 +225,14 @@ public sealed class LaneInVirtualTimeTests
             {
                 if (request.Operation is PeerOperation.Load)
                 {
-                    await Task.Delay(TimeSpan.FromMilliseconds(request.Header.WaitMilliseconds), _time, cancellationToken);
+                    await Task.Delay(
+                        TimeSpan.FromMilliseconds(request.Header.WaitMilliseconds), _time, cancellationToken);
                 }
             }
             catch (OperationCanceledException)
             {
-                _events.Add($"{_time.Elapsed.TotalMilliseconds} ms: load {request.Header.WaitMilliseconds} was cancelled");
+                _events.Add(
+                    $"{_time.Elapsed.TotalMilliseconds} ms: load {request.Header.WaitMilliseconds} was cancelled");
                 throw;
             }
 
@@ -239,9 +241,11 @@ public sealed class LaneInVirtualTimeTests
 
         void IPeerObserver.OnConnected(PeerHello hello) => Opened.Add(hello);
 
-        void IPeerObserver.OnWatermarksReceived(GroupWatermarks watermarks) => _events.Add($"client: {watermarks.Group} {watermarks.All}");
+        void IPeerObserver.OnWatermarksReceived(GroupWatermarks watermarks) =>
+            _events.Add($"client: {watermarks.Group} {watermarks.All}");
 
-        void IPeerHandler.OnWatermarksReceived(GroupWatermarks watermarks) => _events.Add($"server: {watermarks.Group} {watermarks.All}");
+        void IPeerHandler.OnWatermarksReceived(GroupWatermarks watermarks) =>
+            _events.Add($"server: {watermarks.Group} {watermarks.All}");
 
         void IPeerObserver.OnReply(PeerReply reply)
         {

@@ -70,7 +70,8 @@ public sealed class LaneSessionTests : IAsyncLifetime
     [Fact]
     public async Task Hello_OfANewerVersionWithMoreFields_IsAnsweredByTheHighestCommonOne()
     {
-        byte[] newer = [.. new HelloMessage(PeerHello.Unknown with { MinVersion = 1, MaxVersion = 9 }).ToBytes(), 1, 2, 3];
+        byte[] newer =
+            [.. new HelloMessage(PeerHello.Unknown with { MinVersion = 1, MaxVersion = 9 }).ToBytes(), 1, 2, 3];
         newer[16] += 3;
 
         await _client.SendAsync(newer, Get(1));

@@ -58,7 +58,10 @@ public sealed class LaneStreamTests
             RemoteCertificateValidationCallback = (_, shown, _, _) => shown!.Equals(certificate),
         });
         lane.Open(stream);
-        while (!lane.IsClosed) lane.Receive(stream.Read(lane.ReceiveBuffer.Span), static call => call.CompleteOnThreadPool());
+        while (!lane.IsClosed)
+        {
+            lane.Receive(stream.Read(lane.ReceiveBuffer.Span), static call => call.CompleteOnThreadPool());
+        }
     }
 
     private static async Task<(Socket One, Socket Other)> ConnectAsync()

@@ -16,7 +16,8 @@ public sealed class LaneTurnTests : IDisposable
 
     private readonly FakeTimeProvider _time = new();
     private readonly ReadLoopWatchdog _watch;
-    private readonly PendingRequests _calls = new(static () => new TimeoutException(), observer: null, TimeProvider.System);
+    private readonly PendingRequests _calls =
+        new(static () => new TimeoutException(), observer: null, TimeProvider.System);
     private readonly TaskCompletionSource _readsOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ReadLoop _turn;
 

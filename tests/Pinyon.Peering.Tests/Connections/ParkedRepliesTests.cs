@@ -56,7 +56,10 @@ public sealed class ParkedRepliesTests : IDisposable
     [Fact]
     public void Park_WithoutAPlace_IsRefusedAndHoldsNothing()
     {
-        for (int i = 0; i < DeferredReplyStore.MaxCount; i++) _parked.Add(new PeerReply(1, 2, []), this).ShouldNotBe(0UL);
+        for (int i = 0; i < DeferredReplyStore.MaxCount; i++)
+        {
+            _parked.Add(new PeerReply(1, 2, []), this).ShouldNotBe(0UL);
+        }
 
         _parked.Add(Make(1), this).ShouldBe(0UL);
 

@@ -100,7 +100,8 @@ public sealed class PeerLaneFaultTests : IDisposable
 
         await owner.SendAsync(RawLane.Frame(await owner.ReadCallAsync(), (FrameType)250));
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
         Task<PeerReply> next = AskAsync();
         await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
         await next.WaitAsync(Long, Token);
@@ -191,7 +192,8 @@ public sealed class PeerLaneFaultTests : IDisposable
 
         await owner.SendAsync("HTTP/1.1 400 Bad Request\r\n\r\n"u8.ToArray());
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
     }
 
     [Fact]
@@ -203,7 +205,8 @@ public sealed class PeerLaneFaultTests : IDisposable
         new FrameHeader(uint.MaxValue, await owner.ReadCallAsync(), FrameType.Reply).Write(header);
         await owner.SendAsync(header);
 
-        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
 
         await AskTheNextLaneAsync();
     }

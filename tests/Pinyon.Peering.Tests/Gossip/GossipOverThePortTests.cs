@@ -122,7 +122,8 @@ public sealed class GossipOverThePortTests
         List<Task> toSeeds = Send(new GossipPeer(address));
 
         toStrangers.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSendsToUnknownMembers);
-        toSeeds.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxConcurrentSends - GossipClient.MaxSendsToUnknownMembers);
+        toSeeds.Count(task => !task.IsCompleted)
+            .ShouldBe(GossipClient.MaxConcurrentSends - GossipClient.MaxSendsToUnknownMembers);
         time.Advance(TimeSpan.FromSeconds(1));
         await Task.WhenAll([.. toStrangers, .. toSeeds]).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);

@@ -53,13 +53,13 @@ public sealed class StrangerTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("a lane")]
+    [InlineData("a peer connection")]
     [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
     public async Task Stranger_WithoutTls_IsClosedUnheard(string text)
     {
         using RawLane lane = await RawLane.ConnectAsync(_host.Address);
 
-        await lane.SendAsync(text == "a lane" ? Greeting : Encoding.ASCII.GetBytes(text));
+        await lane.SendAsync(text == "a peer connection" ? Greeting : Encoding.ASCII.GetBytes(text));
 
         await lane.EndAsync();
         _handler.Requests.ShouldBeEmpty();
@@ -76,7 +76,8 @@ public sealed class StrangerTests : IAsyncLifetime
         {
             "expired" => _authority.Issue("node2", -9, -1),
             "other CA" => _other.Issue("node2"),
-            "proof by a secret" => ClusterSecret.Parse(MemberFiles.Secret)[0].IssueCertificate("node2", TestAuthority.Now),
+            "proof by a secret" =>
+                ClusterSecret.Parse(MemberFiles.Secret)[0].IssueCertificate("node2", TestAuthority.Now),
             _ => null,
         };
 
@@ -106,7 +107,8 @@ public sealed class StrangerTests : IAsyncLifetime
             if (read == 0) return false;
             count += read;
         }
-        while (HelloMessage.Read(answer.AsSpan(0, count), out _, out length) is not FrameReadStatus.Complete || count == length);
+        while (HelloMessage.Read(answer.AsSpan(0, count), out _, out length) is not FrameReadStatus.Complete
+            || count == length);
         return true;
     }
 

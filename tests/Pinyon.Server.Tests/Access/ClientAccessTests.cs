@@ -24,7 +24,8 @@ public sealed class ClientAccessTests : IDisposable
     {
         using TokenAuthenticator access = Open(_one.Line);
 
-        access.GetPermissions(string.Format(null, header, _one.Token)).ShouldBe(isKnown ? ClientPermissions.Read : null);
+        access.GetPermissions(string.Format(null, header, _one.Token))
+            .ShouldBe(isKnown ? ClientPermissions.Read : null);
         access.GetPermissions(default).ShouldBeNull();
         access.GetPermissions(new([$"Bearer {_one.Token}", $"Bearer {_one.Token}"])).ShouldBeNull();
     }

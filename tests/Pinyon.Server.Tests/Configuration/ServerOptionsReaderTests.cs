@@ -274,7 +274,8 @@ public sealed class ServerOptionsReaderTests
 
         result.Text.ShouldNotBeNull().Split(' ')[..2].ShouldBe(["shop", "read,write"]);
         string token = result.Note.ShouldNotBeNull().Split('\n')[2].Trim();
-        TokenList.Parse(Encoding.UTF8.GetBytes(result.Text)).GetPermissions(token).ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
+        TokenList.Parse(Encoding.UTF8.GetBytes(result.Text)).GetPermissions(token)
+            .ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
     }
 
     [Fact]

@@ -273,7 +273,8 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     private static async Task<string> TextAsync(SqlLoader loader, CacheKey key)
     {
         LoadResult got = await LoadAsync(loader, key, Cancellation);
-        return got.Status == LoadStatus.Found ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Status}: {got.Message}";
+        return got.Status == LoadStatus.Found
+            ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Status}: {got.Message}";
     }
 
     private async Task CommandMariaDbAsync(string sql)

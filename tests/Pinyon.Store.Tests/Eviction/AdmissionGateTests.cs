@@ -30,7 +30,8 @@ public sealed class AdmissionGateTests
 
         contests.ShouldBe(
         [
-            AdmissionDecision.Reject, AdmissionDecision.RejectAndAge, AdmissionDecision.Reject, AdmissionDecision.RejectAndAge, AdmissionDecision.Reject,
+            AdmissionDecision.Reject, AdmissionDecision.RejectAndAge, AdmissionDecision.Reject,
+            AdmissionDecision.RejectAndAge, AdmissionDecision.Reject,
             AdmissionDecision.RejectAndAge,
         ]);
     }

@@ -67,7 +67,8 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 
         Should.Throw<ArgumentOutOfRangeException>(
             () => store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt), 10));
-        store.Put("key", "value", new WriteOptions(1, TimeToIdle: long.MaxValue), 10).Status.ShouldBe(WriteStatus.Stored);
+        store.Put("key", "value", new WriteOptions(1, TimeToIdle: long.MaxValue), 10).Status
+            .ShouldBe(WriteStatus.Stored);
 
         store.Get("key", long.MaxValue - 1).ShouldBe("value");
     }

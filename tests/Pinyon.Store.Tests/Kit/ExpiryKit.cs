@@ -57,7 +57,8 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, Flags: 9, ExpiresAt: 100));
 
-        store.Renew("key", new WriteOptions(2, ExpiresAt: 300, TimeToIdle: 150), 50).Status.ShouldBe(WriteStatus.Stored);
+        store.Renew("key", new WriteOptions(2, ExpiresAt: 300, TimeToIdle: 150), 50).Status
+            .ShouldBe(WriteStatus.Stored);
         store.Info("key", 199).ShouldBe(new EntryInfo(5, 2, 9, 300, 150));
 
         store.Renew("key", new WriteOptions(3), 250);

@@ -79,7 +79,8 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         EntryStore store = Create(Budget);
         store.Put("key", "value");
         List<UncommittedEntry> drafts = [];
-        while (store.BeginWrite(new EntryKey($"{drafts.Count}".Bytes()), 100_000, 0, out UncommittedEntry? draft) is var status
+        while (store.BeginWrite(
+            new EntryKey($"{drafts.Count}".Bytes()), 100_000, 0, out UncommittedEntry? draft) is var status
             && status == BeginWriteStatus.Started)
         {
             drafts.Add(draft!);
@@ -285,7 +286,8 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
     private static UncommittedEntry Begin(EntryStore store, string key, long length)
     {
-        store.BeginWrite(new EntryKey(key.Bytes()), length, 0, out UncommittedEntry? draft).ShouldBe(BeginWriteStatus.Started);
+        store.BeginWrite(new EntryKey(key.Bytes()), length, 0, out UncommittedEntry? draft)
+            .ShouldBe(BeginWriteStatus.Started);
         return draft!;
     }
 

@@ -42,7 +42,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
                 .ShouldBe(statistics.Bytes - empty, where);
         }
 
-        store.Statistics.Evicted.ShouldBeGreaterThan(0, $"seed {seed}: the room was too large to show anything");
+        store.Statistics.Evicted.ShouldBeGreaterThan(0, $"seed {seed}: the budget was too large to cause evictions");
     }
 
     private static void ShouldAccountForEverything(StoreStatistics s, string where) =>

@@ -33,7 +33,8 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
     private protected long ChargeOf(int keyLength, in EntryInfo info, long budget = Roomy)
     {
         var options = new WriteOptions(
-            1, info.Flags == 0 ? 0u : 1, info.ExpiresAt == 0 ? 0 : long.MaxValue, info.TimeToIdle == 0 ? 0 : long.MaxValue);
+            1, info.Flags == 0 ? 0u : 1, info.ExpiresAt == 0 ? 0 : long.MaxValue,
+            info.TimeToIdle == 0 ? 0 : long.MaxValue);
         var sized = new EntryInfo(info.Length, 0, 0, 0, 0) { IsTombstone = info.IsTombstone };
         (int, EntryInfo, WriteOptions, long) shape = (keyLength, sized, options, budget);
         if (_charges.TryGetValue(shape, out long charge)) return charge;

@@ -112,6 +112,7 @@ internal sealed class StoreModel
             Options.TimeToIdle == 0 ? long.MaxValue : TouchedAt + Options.TimeToIdle);
 
         public EntryInfo Info =>
-            new(Value.Length, Options.Version, Options.Flags, Options.ExpiresAt, Options.TimeToIdle) { IsMarked = Options.IsMarked };
+            new(Value.Length, Options.Version, Options.Flags, Options.ExpiresAt,
+                Options.TimeToIdle) { IsMarked = Options.IsMarked };
     }
 }

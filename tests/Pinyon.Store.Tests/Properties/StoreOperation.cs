@@ -78,7 +78,8 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
 
     private WriteResult WriteDraft(EntryStore store, in WriteOptions options, long now)
     {
-        store.BeginWrite(new EntryKey(Name.Bytes()), Length, now, out UncommittedEntry? begun).ShouldBe(BeginWriteStatus.Started);
+        store.BeginWrite(new EntryKey(Name.Bytes()), Length, now, out UncommittedEntry? begun)
+            .ShouldBe(BeginWriteStatus.Started);
         using UncommittedEntry draft = begun!;
         draft.Append(Value.Bytes());
         return store.Write(draft, in options, now);

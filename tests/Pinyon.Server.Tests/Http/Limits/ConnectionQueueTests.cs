@@ -77,5 +77,6 @@ public sealed class ConnectionQueueTests
         queue.Count.ShouldBe(0);
     }
 
-    private ClientConnectionLimiter.Permit? Enter(ClientConnectionLimiter queue, string name) => queue.TryAcquire(() => _ended.Add(name));
+    private ClientConnectionLimiter.Permit? Enter(ClientConnectionLimiter queue, string name) =>
+        queue.TryAcquire(() => _ended.Add(name));
 }

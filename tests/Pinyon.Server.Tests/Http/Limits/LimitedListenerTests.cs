@@ -17,7 +17,8 @@ public sealed class LimitedListenerTests
     public async Task Accept_ThatFails_IsTriedAgain()
     {
         Connection connection = new();
-        await using LimitedConnectionListener listener = Listener(1, () => throw new IOException("No memory."), () => connection);
+        await using LimitedConnectionListener listener =
+            Listener(1, () => throw new IOException("No memory."), () => connection);
 
         ValueTask<ConnectionContext?> accepting = listener.AcceptAsync(Cancellation);
         accepting.IsCompleted.ShouldBeFalse();
