@@ -20,7 +20,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
     {
         await StartAsync(1, stop);
         await Task.WhenAll(StartAsync(2, stop), StartAsync(3, stop));
-        await UntilAsync(AreSettled, stop);
+        await WaitUntilAsync(AreSettled, stop);
     }
 
     /// <summary>Starts one node and waits until it is ready.</summary>
@@ -30,7 +30,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
     public async Task StartAsync(int node, CancellationToken stop)
     {
         // An interactive node exits when its standard input closes, so no node outlives a demo that is killed.
-        string[] words =
+        string[] arguments =
         [
             Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
             "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
@@ -38,7 +38,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
             "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20",
         ];
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", words)
+        Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", arguments)
         {
             UseShellExecute = false,
             RedirectStandardInput = true,
@@ -64,17 +64,17 @@ internal sealed class DemoCluster(string origin) : IDisposable
     }
 
     /// <summary>Returns the state of each node, or null for a node that does not respond.</summary>
-    public Task<NodeState?[]> LookAsync(CancellationToken stop) =>
-        Task.WhenAll(Numbers.Select(node => LookAsync(node, stop)));
+    public Task<NodeState?[]> GetStateAsync(CancellationToken stop) =>
+        Task.WhenAll(Numbers.Select(node => GetStateAsync(node, stop)));
 
-    public async Task UntilAsync(Func<NodeState?[], bool> condition, CancellationToken stop)
+    public async Task WaitUntilAsync(Func<NodeState?[], bool> condition, CancellationToken stop)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
-        while (!condition(await LookAsync(stop))) await timer.WaitForNextTickAsync(stop);
+        while (!condition(await GetStateAsync(stop))) await timer.WaitForNextTickAsync(stop);
     }
 
     public static bool AreSettled(NodeState?[] nodes) =>
-        nodes.All(node => node is { IsMoving: false }) && nodes.Sum(node => node!.Slots) == NodeState.AllSlots;
+        nodes.All(node => node is { IsMigrating: false }) && nodes.Sum(node => node!.Slots) == NodeState.AllSlots;
 
     public void Dispose()
     {
@@ -82,15 +82,15 @@ internal sealed class DemoCluster(string origin) : IDisposable
         _client.Dispose();
     }
 
-    private async Task<NodeState?> LookAsync(int node, CancellationToken stop)
+    private async Task<NodeState?> GetStateAsync(int node, CancellationToken stop)
     {
         try
         {
             string state = await _client.GetStringAsync(new Uri(AddressOf(node), "ui/api/state"), stop)
                 .WaitAsync(TimeSpan.FromSeconds(2), stop);
-            return NodeState.Of(JsonNode.Parse(state)!);
+            return NodeState.Parse(JsonNode.Parse(state)!);
         }
-        catch (Exception fault) when (fault is HttpRequestException or TimeoutException)
+        catch (Exception exception) when (exception is HttpRequestException or TimeoutException)
         {
             return null;
         }

@@ -12,7 +12,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     public const int Products = 1000;
 
     private const int Shoppers = 8;
-    private const int Openers = 8;
+    private const int FirstReaders = 8;
     private const int Samples = 24;
 
     private static readonly string[] Trees = ["pinyon", "juniper", "cedar", "aspen", "spruce", "larch", "fir", "oak"];
@@ -22,7 +22,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     private long _requests;
     private long _failed;
     private long _stale;
-    private int _opened;
+    private int _productsRead;
 
     public long Requests => Volatile.Read(ref _requests);
 
@@ -47,15 +47,15 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
     [
         OrderAsync(stop),
-        .. Enumerable.Range(0, Openers).Select(_ => OpenAsync(stop)),
+        .. Enumerable.Range(0, FirstReaders).Select(_ => ReadNewProductsAsync(stop)),
         .. Enumerable.Range(0, Shoppers).Select(seed => ShopAsync(new Random(seed), stop)),
     ]);
 
     public void Dispose() => _client.Dispose();
 
-    private async Task OpenAsync(CancellationToken stop)
+    private async Task ReadNewProductsAsync(CancellationToken stop)
     {
-        while (Interlocked.Increment(ref _opened) is var count and <= Products)
+        while (Interlocked.Increment(ref _productsRead) is var count and <= Products)
         {
             await Task.WhenAll(nodes.Select(node => ReadProductAsync(node, count - 1, stop)));
         }
@@ -98,10 +98,10 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 
     private async Task ReadOrdersAsync(Uri node, int shop, CancellationToken stop)
     {
-        long least = Volatile.Read(ref _acknowledged[shop]);
-        if (least == 0) return;
+        long acknowledged = Volatile.Read(ref _acknowledged[shop]);
+        if (acknowledged == 0) return;
         string? text = await CountAsync(_client.GetAsync(new Uri(node, $"cache/default/orders-{shop}"), stop), stop);
-        if (text is not null && !(long.TryParse(text, out long count) && count >= least))
+        if (text is not null && !(long.TryParse(text, out long count) && count >= acknowledged))
         {
             Interlocked.Increment(ref _stale);
         }
@@ -116,10 +116,10 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
         Interlocked.Increment(ref _requests);
         try
         {
-            using HttpResponseMessage answer = await request;
-            return await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
+            using HttpResponseMessage response = await request;
+            return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
         }
-        catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
+        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
         {
             stop.ThrowIfCancellationRequested();
             Interlocked.Increment(ref _failed);

@@ -21,7 +21,7 @@ internal sealed class DemoOrigin : IAsyncDisposable
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
         _server = builder.Build();
-        _server.Run(AnswerAsync);
+        _server.Run(RespondAsync);
     }
 
     /// <summary>How often each key was loaded.</summary>
@@ -38,7 +38,7 @@ internal sealed class DemoOrigin : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
-    private async Task AnswerAsync(HttpContext context)
+    private async Task RespondAsync(HttpContext context)
     {
         string product = context.Request.Path.Value![1..];
         if (product.StartsWith(Sample, StringComparison.Ordinal)) context.Response.Headers.CacheControl = "no-store";

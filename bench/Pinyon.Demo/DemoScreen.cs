@@ -21,25 +21,25 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private volatile string _step = "Loading the products, each through two nodes at once …";
 
     public string Summary =>
-        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MostLoads} {PerKey}.";
+        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MaxLoadsPerKey} {PerKey}.";
 
-    private int MostLoads => origin.Loads.DefaultIfEmpty().Max();
+    private int MaxLoadsPerKey => origin.Loads.DefaultIfEmpty().Max();
 
-    private string PerKey => MostLoads == 1 ? "load per key" : "loads per key";
+    private string PerKey => MaxLoadsPerKey == 1 ? "load per key" : "loads per key";
 
     public async Task PlayAsync(CancellationToken stop)
     {
         while (true)
         {
             // Wait until every product is replicated. Otherwise, killing its owner would cause a second load.
-            await cluster.UntilAsync(
+            await cluster.WaitUntilAsync(
                 nodes => DemoCluster.AreSettled(nodes) && nodes.Sum(node => node!.Products) >= 2 * DemoLoad.Products,
                 stop);
-            await AskAsync('k', "Press k to kill node3, which owns a third of the keys.", stop);
+            await PromptAsync('k', "Press k to kill node3, which owns a third of the keys.", stop);
             cluster.Kill(Victim);
             _step = "node3 was killed. Replicas serve its keys until the failure is confirmed …";
-            await cluster.UntilAsync(nodes => DemoCluster.AreSettled(nodes[..^1]), stop);
-            await AskAsync('r', "node1 and node2 own all slots now. Press r to restart node3.", stop);
+            await cluster.WaitUntilAsync(nodes => DemoCluster.AreSettled(nodes[..^1]), stop);
+            await PromptAsync('r', "node1 and node2 own all slots now. Press r to restart node3.", stop);
             _step = "node3 starts, and gets its slots back with all their entries …";
             await cluster.StartAsync(Victim, stop);
         }
@@ -55,7 +55,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         {
             while (ReadKeys() && await timer.WaitForNextTickAsync(stop))
             {
-                IEnumerable<string> lines = LinesOf(await cluster.LookAsync(stop)).Select(line => $"  {line}\e[K");
+                IEnumerable<string> lines = LinesOf(await cluster.GetStateAsync(stop)).Select(line => $"  {line}\e[K");
                 Console.Write($"\e[H{string.Join('\n', lines)}\e[J");
             }
         }
@@ -65,7 +65,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         }
     }
 
-    private async Task AskAsync(char key, string step, CancellationToken stop)
+    private async Task PromptAsync(char key, string step, CancellationToken stop)
     {
         _step = step;
         await _keys.Reader.ReadAllAsync(stop).ContainsAsync(key, cancellationToken: stop);
@@ -91,10 +91,10 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         "",
         .. nodes.Select(RowOf),
         "",
-        Figure(Bold, load.Requests, "requests", "through node1 and node2, none repeated"),
-        Figure(load.Failed == 0 ? Green : Red, load.Failed, "failed", "an error, a lost key or a wrong value"),
-        Figure(load.Stale == 0 ? Green : Red, load.Stale, "stale", "older than an acknowledged write"),
-        Figure(MostLoads <= 1 ? Green : Red, MostLoads, PerKey, Counted(origin.Loads)),
+        FormatCounter(Bold, load.Requests, "requests", "through node1 and node2, none repeated"),
+        FormatCounter(load.Failed == 0 ? Green : Red, load.Failed, "failed", "an error, a lost key or a wrong value"),
+        FormatCounter(load.Stale == 0 ? Green : Red, load.Stale, "stale", "older than an acknowledged write"),
+        FormatCounter(MaxLoadsPerKey <= 1 ? Green : Red, MaxLoadsPerKey, PerKey, Counted(origin.Loads)),
         "",
         Paint(Bold, _step),
         Paint(Faint, "Press q to stop everything."),
@@ -103,14 +103,14 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private static string Counted(ICollection<int> loads) =>
         $"the origin counted {loads.Sum():N0} loads of {loads.Count:N0} keys";
 
-    private static string RowOf(NodeState? node, int place)
+    private static string RowOf(NodeState? node, int index)
     {
-        if (node is null) return $"node{place + 1}    {Paint(Red, "down")}";
-        string bar = Paint(NodeColours[place], new string('■', node.Slots * BarWidth / NodeState.AllSlots));
-        return $"node{place + 1}   {node.Slots,6:N0} slots   {node.Products,5:N0} products   {bar}";
+        if (node is null) return $"node{index + 1}    {Paint(Red, "down")}";
+        string bar = Paint(NodeColours[index], new string('■', node.Slots * BarWidth / NodeState.AllSlots));
+        return $"node{index + 1}   {node.Slots,6:N0} slots   {node.Products,5:N0} products   {bar}";
     }
 
-    private static string Figure(int colour, long count, string name, string meaning) =>
+    private static string FormatCounter(int colour, long count, string name, string meaning) =>
         $"{Paint(colour, $"{count,14:N0} {name,-14}")}{Paint(Faint, meaning)}";
 
     private static string Paint(int code, string text) => HasColour ? $"\e[{code}m{text}\e[0m" : text;

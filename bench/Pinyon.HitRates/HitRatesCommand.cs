@@ -68,7 +68,7 @@ internal sealed class HitRatesCommand
         DefaultValueFactory = _ => 1,
     };
 
-    private readonly Option<int> _fewest = new("--fewest")
+    private readonly Option<int> _minSize = new("--fewest")
     {
         Description = "Skip cache sizes below this number of entries",
         HelpName = "N",
@@ -89,7 +89,7 @@ internal sealed class HitRatesCommand
             "Replays request traces through the eviction policies and prints the miss ratios. Exit code 0: done; "
             + "2: bad options, or nothing to read.")
         {
-            _traces, _policies, _sizes, _trace, _driver, _shards, _jobs, _seed, _runs, _fewest, _out,
+            _traces, _policies, _sizes, _trace, _driver, _shards, _jobs, _seed, _runs, _minSize, _out,
             new StreamsCommand().Command,
         };
         Root.SetAction(parsed => run(Read(parsed)));
@@ -111,7 +111,7 @@ internal sealed class HitRatesCommand
         Jobs = parsed.GetValue(_jobs),
         Seed = parsed.GetValue(_seed),
         Runs = parsed.GetValue(_runs),
-        Fewest = parsed.GetValue(_fewest),
+        MinSize = parsed.GetValue(_minSize),
         CsvFile = parsed.GetValue(_out),
     };
 }

@@ -24,7 +24,7 @@ internal sealed record HitRatesOptions
     public int Runs { get; init; } = 1;
 
     /// <summary>The smallest cache size to simulate, in entries.</summary>
-    public int Fewest { get; init; }
+    public int MinSize { get; init; }
 
     /// <summary>The kind of cache that requests run through.</summary>
     public CacheDriver Driver { get; init; }

@@ -13,43 +13,43 @@ internal static class HitRatesProgram
 
     public static int Run(HitRatesOptions options)
     {
-        List<string> faults = [.. Faults(options)];
-        if (faults.Count > 0)
+        List<string> errors = [.. Validate(options)];
+        if (errors.Count > 0)
         {
-            foreach (string fault in faults) Console.Error.WriteLine(fault);
+            foreach (string error in errors) Console.Error.WriteLine(error);
             return BadOptions;
         }
 
-        List<Figure> figures = [];
+        List<TraceResult> results = [];
         List<(string Policy, GapClosed? Sum)> sums = [];
         for (int i = 0; i < options.Runs; i++)
         {
             var reference = ReferenceTable.Read(Path.Combine(options.Folder, "reference.csv"));
-            figures = RunOnce(options with { Seed = options.Seed + i }, reference);
-            sums.AddRange(GapClosed.ByPolicy(figures, reference));
+            results = RunOnce(options with { Seed = options.Seed + i }, reference);
+            sums.AddRange(GapClosed.ByPolicy(results, reference));
         }
 
-        if (options.Runs > 1) Console.Write(FigureText.Spread(sums));
-        if (options.CsvFile is { } csv) File.WriteAllText(csv, FigureCsv.Of(figures, options.Driver));
+        if (options.Runs > 1) Console.Write(ResultText.Spread(sums));
+        if (options.CsvFile is { } csv) File.WriteAllText(csv, ResultCsv.Format(results, options.Driver));
         return Done;
     }
 
-    private static List<Figure> RunOnce(HitRatesOptions options, ReferenceTable reference)
+    private static List<TraceResult> RunOnce(HitRatesOptions options, ReferenceTable reference)
     {
         var run = new TraceRun(options, reference);
-        List<Figure> figures = [];
-        foreach (Figure figure in run.Figures())
+        List<TraceResult> results = [];
+        foreach (TraceResult result in run.GetResults())
         {
-            figures.Add(figure);
-            Console.WriteLine(FigureText.Line(figure, reference));
+            results.Add(result);
+            Console.WriteLine(ResultText.Line(result, reference));
         }
 
         Console.WriteLine();
-        Console.Write(FigureText.Summary(GapClosed.ByPolicy(figures, reference)));
-        return figures;
+        Console.Write(ResultText.Summary(GapClosed.ByPolicy(results, reference)));
+        return results;
     }
 
-    private static IEnumerable<string> Faults(HitRatesOptions options)
+    private static IEnumerable<string> Validate(HitRatesOptions options)
     {
         bool exists = Directory.Exists(options.Folder);
         if (!exists || TraceFile.Names(options.Folder).Count == 0)

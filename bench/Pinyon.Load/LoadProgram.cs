@@ -24,21 +24,21 @@ internal static class LoadProgram
             return await parsed.InvokeAsync();
         }
 
-        return await RefuseAsync(parsed.Errors.Select(error => error.Message).Distinct(StringComparer.Ordinal));
+        return await ReportBadOptionsAsync(parsed.Errors.Select(error => error.Message).Distinct(StringComparer.Ordinal));
     }
 
-    private static async Task<int> RefuseAsync(IEnumerable<string> faults)
+    private static async Task<int> ReportBadOptionsAsync(IEnumerable<string> errors)
     {
-        await Console.Error.WriteLineAsync(string.Join(Environment.NewLine, [.. faults, "--help lists all options."]));
+        await Console.Error.WriteLineAsync(string.Join(Environment.NewLine, [.. errors, "--help lists all options."]));
         return BadOptions;
     }
 
     private static async Task<int> MeasureAsync(LoadOptions options, CancellationToken cancellationToken)
     {
-        IReadOnlyList<string> faults = OptionRules.Faults(options);
-        if (faults.Count > 0)
+        IReadOnlyList<string> errors = OptionRules.Validate(options);
+        if (errors.Count > 0)
         {
-            return await RefuseAsync(faults);
+            return await ReportBadOptionsAsync(errors);
         }
 
         var progress = new ProgressLine(Console.Error, !Console.IsErrorRedirected, TimeProvider.System);

@@ -19,33 +19,33 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
     {
         // 1. Connect to the servers and write every key.
         var values = new ValueText(options.ValueSize, new Random(options.Seed));
-        await using ITarget target = TargetFor(values);
+        await using ITarget target = CreateTarget(values);
         if (!options.Filled && await FillAsync(target, cancellationToken) is { } error)
         {
             return (null, $"The keys could not be written: {error}.");
         }
 
         // 2. Start all callers together. The requests and the CPU time of the warm-up are not counted.
-        Caller[] callers = MakeCallers(target);
-        var measured = MeasuredTime.After(time, options.Warmup, options.Seconds);
+        Caller[] callers = CreateCallers(target);
+        var measured = MeasurementWindow.After(time, options.Warmup, options.Seconds);
         var work = Task.WhenAll(callers.Select(
             caller => Task.Run(() => caller.RunAsync(measured, cancellationToken), cancellationToken)));
-        Task<CpuMeter> meter = MeterFromAsync(measured.Begin, cancellationToken);
-        await progress.FollowAsync(work, Telling(callers));
+        Task<CpuMeter> meter = StartCpuMeterAsync(measured.Begin, cancellationToken);
+        await progress.FollowAsync(work, CreateProgressFormatter(callers));
         await work;
         TimeSpan elapsed = time.GetElapsedTime(measured.Begin);
 
         // 3. Merge the statistics of all callers.
-        var figures = new CallerFigures();
+        var statistics = new CallerStatistics();
         foreach (Caller caller in callers)
         {
-            figures.Add(caller.Figures);
+            statistics.Add(caller.Statistics);
         }
 
-        return (Report.From(options, figures, elapsed, await meter), null);
+        return (Report.From(options, statistics, elapsed, await meter), null);
     }
 
-    private ITarget TargetFor(ValueText values) => options switch
+    private ITarget CreateTarget(ValueText values) => options switch
     {
         { Http.Count: > 0 } => new HttpTarget(options, values),
         { Members.Count: > 0 } => new NodeTarget(options, values),
@@ -60,41 +60,41 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
         return await work;
     }
 
-    private Caller[] MakeCallers(ITarget target)
+    private Caller[] CreateCallers(ITarget target)
     {
         IKeyChooser keys = options.Distribution == KeyDistribution.Zipf
             ? new ZipfKeys(options.Keys, ZipfExponent)
             : new UniformKeys(options.Keys);
         return [.. Enumerable.Range(0, options.Callers).Select(number =>
-            new Caller(target, new RequestSource(options, keys, target.Servers, number), PaceOf(number), time))];
+            new Caller(target, new RequestSource(options, keys, target.Servers, number), CreateSchedule(number), time))];
     }
 
-    private Pace? PaceOf(int caller) => options.Rate is { } rate
-        ? new Pace(time, TimeSpan.FromSeconds(options.Callers / rate), TimeSpan.FromSeconds(caller / rate))
+    private RequestSchedule? CreateSchedule(int caller) => options.Rate is { } rate
+        ? new RequestSchedule(time, TimeSpan.FromSeconds(options.Callers / rate), TimeSpan.FromSeconds(caller / rate))
         : null;
 
-    private async Task<CpuMeter> MeterFromAsync(long begin, CancellationToken cancellationToken)
+    private async Task<CpuMeter> StartCpuMeterAsync(long begin, CancellationToken cancellationToken)
     {
-        TimeSpan rest = time.GetElapsedTime(time.GetTimestamp(), begin);
-        if (rest > TimeSpan.Zero)
+        TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), begin);
+        if (remaining > TimeSpan.Zero)
         {
-            await Task.Delay(rest, time, cancellationToken);
+            await Task.Delay(remaining, time, cancellationToken);
         }
 
         return new CpuMeter(options.ProcessIds);
     }
 
-    private Func<string> Telling(Caller[] callers)
+    private Func<string> CreateProgressFormatter(Caller[] callers)
     {
         long began = time.GetTimestamp();
         long before = 0;
-        var whole = TimeSpan.FromSeconds(options.Warmup + options.Seconds);
+        var total = TimeSpan.FromSeconds(options.Warmup + options.Seconds);
         return () =>
         {
             TimeSpan now = time.GetElapsedTime(began);
             long finished = callers.Sum(caller => caller.Finished);
             string phase = now.TotalSeconds < options.Warmup ? "warming up" : "measuring";
-            string text = $"{phase}: {now.TotalSeconds:N0} of {whole.TotalSeconds:N0} s, "
+            string text = $"{phase}: {now.TotalSeconds:N0} of {total.TotalSeconds:N0} s, "
                 + $"{finished - before:N0} requests in the last second, "
                 + $"{callers.Sum(caller => caller.Failed):N0} errors so far";
             before = finished;

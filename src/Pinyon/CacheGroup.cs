@@ -105,9 +105,9 @@ public sealed class CacheGroup
     public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
-        ItemOutcome[] answers = await _router.ReadManyAsync([.. keys.Select(ItemMapper.ToItem)], cancellationToken);
-        return [.. answers.Select((answer, i) => new BatchGetResult(
-            keys[i], answer.Error is null ? ItemMapper.ToEntry(answer.Result) : null, answer.Error))];
+        ItemOutcome[] outcomes = await _router.ReadManyAsync([.. keys.Select(ItemMapper.ToItem)], cancellationToken);
+        return [.. outcomes.Select((outcome, i) => new BatchGetResult(
+            keys[i], outcome.Error is null ? ItemMapper.ToEntry(outcome.Result) : null, outcome.Error))];
     }
 
     /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
@@ -156,12 +156,12 @@ public sealed class CacheGroup
         // Send only the last value of each key. Two values could travel on different connections and be reordered.
         KeyValuePair<CacheKey, CacheValue>[] last = [.. values.Reverse().DistinctBy(pair => pair.Key).Reverse()];
         PeerItem[] items = [.. last.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
-        ItemOutcome[] answers = await _router.ExecuteAsync(PeerOperation.Set, items, cancellationToken);
+        ItemOutcome[] outcomes = await _router.ExecuteAsync(PeerOperation.Set, items, cancellationToken);
 
         Dictionary<CacheKey, CacheException>? errors = null;
-        for (int i = 0; i < answers.Length; i++)
+        for (int i = 0; i < outcomes.Length; i++)
         {
-            if (answers[i].Error is not { } error) continue;
+            if (outcomes[i].Error is not { } error) continue;
             errors ??= [];
             errors[last[i].Key] = error;
         }
@@ -204,9 +204,9 @@ public sealed class CacheGroup
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
         PeerItem[] items = [.. keys.Select(ItemMapper.ToItem)];
-        ItemOutcome[] answers = await _router.ExecuteAsync(PeerOperation.Delete, items, cancellationToken);
-        return [.. answers.Select((answer, i) => new BatchRemoveResult(
-            keys[i], answer.Error is null && answer.Result.Status is PeerStatus.Found, answer.Error))];
+        ItemOutcome[] outcomes = await _router.ExecuteAsync(PeerOperation.Delete, items, cancellationToken);
+        return [.. outcomes.Select((outcome, i) => new BatchRemoveResult(
+            keys[i], outcome.Error is null && outcome.Result.Status is PeerStatus.Found, outcome.Error))];
     }
 
     // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An

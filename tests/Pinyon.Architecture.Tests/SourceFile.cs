@@ -42,7 +42,7 @@ internal sealed class SourceFile
         extensions.Contains(System.IO.Path.GetExtension(Path));
 
     /// <summary>Returns the location of a syntax node or token as <c>path:line</c>.</summary>
-    public static string PlaceOf(SyntaxNodeOrToken syntax)
+    public static string GetLocation(SyntaxNodeOrToken syntax)
     {
         FileLinePositionSpan span = syntax.GetLocation()!.GetLineSpan();
         return $"{span.Path}:{span.StartLinePosition.Line + 1}";

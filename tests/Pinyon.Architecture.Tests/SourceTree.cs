@@ -9,7 +9,7 @@ namespace Pinyon.Architecture.Tests;
 /// </remarks>
 internal sealed class SourceTree
 {
-    private static readonly string[] Written = ["bin", "obj", "artifacts", "TestResults", ".git", ".vs", ".idea"];
+    private static readonly string[] BuildOutputs = ["bin", "obj", "artifacts", "TestResults", ".git", ".vs", ".idea"];
 
     private static readonly Lazy<SourceTree> Lazily = new(() => new SourceTree(FindRoot()));
 
@@ -71,5 +71,5 @@ internal sealed class SourceTree
     private static IEnumerable<string> Walk(string root) =>
         Directory.EnumerateFiles(root, "*", SearchOption.AllDirectories)
             .Select(path => Path.GetRelativePath(root, path).Replace('\\', '/'))
-            .Where(path => !path.Split('/').Any(part => Written.Contains(part, StringComparer.Ordinal)));
+            .Where(path => !path.Split('/').Any(part => BuildOutputs.Contains(part, StringComparer.Ordinal)));
 }

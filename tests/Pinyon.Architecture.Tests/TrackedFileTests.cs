@@ -21,17 +21,17 @@ public sealed partial class TrackedFileTests
     [InlineData("\"/" + "root/.nuget\"")]
     [InlineData("see /" + "work/main")]
     [InlineData(@"C:\" + @"Users\me")]
-    public void MachinePaths_PathOfAMachine_IsNamedWithItsLine(string line) =>
+    public void MachinePaths_PathOfAMachine_IsReportedWithItsLine(string line) =>
         MachinePaths(new SourceFile("a.md", "\n" + line)).ShouldHaveSingleItem().ShouldStartWith("a.md:2: ");
 
     [Theory]
     [InlineData("GET http://localhost:8080/" + "work/1")]
     [InlineData("the root/leaf relation")]
-    public void MachinePaths_AnythingElse_IsLeftAlone(string line) =>
+    public void MachinePaths_AnythingElse_IsAccepted(string line) =>
         MachinePaths(new SourceFile("a.md", line)).ShouldBeNone();
 
     [Fact]
-    public void LooseVersions_Range_IsNamed() =>
+    public void LooseVersions_Range_IsReported() =>
         LooseVersions(new SourceFile("p", "<P><PackageVersion Include='A' Version='1.0' /></P>"))
             .ShouldHaveSingleItem().ShouldContain("A 1.0");
 

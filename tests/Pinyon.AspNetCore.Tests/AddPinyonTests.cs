@@ -43,7 +43,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public async Task Start_FaultyOptions_SaysAllFaultsAtOnce()
+    public async Task Start_InvalidOptions_ReportsAllErrorsAtOnce()
     {
         using IHost host = Build(builder => builder.AddPinyon(options =>
         {
@@ -63,7 +63,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public async Task Start_OptionsWithNullsAndNoName_SaysAllFaultsAtOnce()
+    public async Task Start_OptionsWithNullsAndNoName_ReportsAllErrorsAtOnce()
     {
         using IHost host = Build(builder => builder.AddPinyon(options =>
         {
@@ -90,12 +90,12 @@ public sealed class AddPinyonTests
     [InlineData(null)]
     [InlineData("")]
     [InlineData("node\ud83d")]
-    public void Validate_NameOfNoMember_IsOneFault(string? name) =>
+    public void Validate_NameOfAnUnknownMember_IsOneError(string? name) =>
         PinyonOptionsValidator.FindErrors(new PinyonOptions { Name = name! }).ShouldHaveSingleItem()
             .ShouldStartWith("Name must have 1 to 255 characters");
 
     [Fact]
-    public void Validate_AddressesThatAreOneOrLeadNowhere_AreFaults()
+    public void Validate_DuplicateOrUnreachableAddresses_AreErrors()
     {
         var options = new PinyonOptions { Name = "a" };
         options.Members.Add(new Member("a", "[::1]:1"));
@@ -159,7 +159,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public void Configuration_NodesToJoin_AreReadInPlaceOfMembers()
+    public void Configuration_NodesToJoin_AreReadInsteadOfMembers()
     {
         PinyonOptions options = Read(
             ("Seeds:0", "10.0.0.1:7946"), ("Seeds:1", "cache.test:1"), ("AdvertisedEndpoint", "10.0.0.2:7946"),
@@ -179,7 +179,7 @@ public sealed class AddPinyonTests
         PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.StartsWith(fault));
 
     [Fact]
-    public void Configuration_GroupThatCodeHasToo_WinsAndKeepsTheRest()
+    public void Configuration_GroupAlsoDefinedInCode_OverridesOnlyItsOwnOptions()
     {
         CacheLoader loader = (_, _, _) => new(LoadResult.NotFound);
         var options = new PinyonOptions();
@@ -208,7 +208,7 @@ public sealed class AddPinyonTests
         PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.Contains($"Pinyon:{fault}"));
 
     [Fact]
-    public void Validate_NameThatIsNoMember_SaysWhoTheMembersAre() =>
+    public void Validate_NameNotInTheMemberList_ListsTheMembers() =>
         PinyonOptionsValidator.FindErrors(Read(("Name", "node9"), ("Members:node1", "10.0.0.1:7946")))
             .ShouldHaveSingleItem()
             .ShouldBe("Members has no entry for this node: Name is 'node9', and the list names 'node1'.");

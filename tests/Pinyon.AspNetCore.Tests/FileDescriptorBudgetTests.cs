@@ -27,7 +27,7 @@ public sealed class FileDescriptorBudgetTests
     [Theory]
     [InlineData(0)]
     [InlineData(256)]
-    public void Least_OfAnyLoads_LeavesAPlaceForAClient(int loads)
+    public void Minimum_ForAnyNumberOfLoads_AllowsOneClient(int loads)
     {
         int least = FileDescriptorBudget.GetMinLimit(loads);
 

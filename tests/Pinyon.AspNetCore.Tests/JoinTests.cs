@@ -44,7 +44,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task Host_WhoseStartFailsAfterItHasJoined_BringsItsEntriesBack()
+    public async Task Host_WhoseStartFailsAfterItHasJoined_MigratesItsEntriesBack()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
@@ -79,7 +79,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(-1)]
     [InlineData(50)]
-    public async Task MigrationTimeout_ThatNoTimerTakes_IsRefusedAtTheStart(int days)
+    public async Task MigrationTimeout_AboveTheTimerLimit_IsRefusedAtTheStart(int days)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.AddPinyon(options => options.MigrationTimeout = TimeSpan.FromDays(days));

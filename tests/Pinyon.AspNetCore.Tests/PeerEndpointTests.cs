@@ -172,7 +172,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Start_MembersElsewhereWithoutASecret_SaysWhatIsMissing()
+    public async Task Start_MembersElsewhereWithoutASecret_ReportsWhatIsMissing()
     {
         int port = Ports.Next();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

@@ -46,15 +46,15 @@ public sealed class TimeProviderTests : IDisposable
     }
 
     [Fact]
-    public async Task Transport_RequestWithoutAnAnswer_TimesOutByIt()
+    public async Task Transport_RequestWithoutAReply_TimesOutOnTheRegisteredClock()
     {
         await _host.StartAsync(Token);
         var node = _host.Services.GetRequiredService<PinyonNode>();
         CacheKey key = Enumerable.Range(0, 1000).Select(i => new CacheKey($"key{i}"))
             .First(key => node.GetOwner(key).Name == "b");
         Task<CacheEntry?> asked = node.GetGroup("default").GetAsync(key, Token).AsTask();
-        using Socket lane = await _silent.AcceptSocketAsync(Token);
-        await lane.ReceiveAsync(new byte[1], Token);
+        using Socket connection = await _silent.AcceptSocketAsync(Token);
+        await connection.ReceiveAsync(new byte[1], Token);
 
         _time.Advance(4 * Second);
 
@@ -64,7 +64,7 @@ public sealed class TimeProviderTests : IDisposable
     }
 
     [Fact]
-    public async Task Port_RequestThatIsHalfSent_EndsByIt()
+    public async Task Port_RequestThatIsHalfSent_TimesOutOnTheRegisteredClock()
     {
         await _host.StartAsync(Token);
         using var client = new HttpClient();

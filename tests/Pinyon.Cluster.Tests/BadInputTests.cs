@@ -12,7 +12,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     private readonly LocalCluster _cluster = nodes.Cluster;
 
     [Fact]
-    public async Task Post_BodiesThatAreNoObjects_AreToldWhyAndHarmNothing()
+    public async Task Post_BodiesThatAreNotObjects_AreRejectedWithTheReason()
     {
         (byte[] Body, string Reason)[] cases = [
             ("{\"a\": "u8.ToArray(), "The body is not JSON: line 1, byte 7."),
@@ -36,7 +36,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
-    public async Task Post_NestedTooDeep_IsToldWhy()
+    public async Task Post_NestedTooDeep_ReturnsTheReason()
     {
         string deep = "{\"a\": " + new string('[', 10_000) + new string(']', 10_000) + "}";
 
@@ -94,7 +94,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [InlineData("GET /a%00b HTTP/1.1", "400", "Connection: close")]
     [InlineData("GET key HTTP/1.1", "405", "Connection: close")]
     [InlineData("nonsense", "400", "Connection: close")]
-    public async Task Request_ThatMakesNoSense_IsToldSo(string line, string status, string reason)
+    public async Task Request_ThatIsMalformed_IsRejected(string line, string status, string reason)
     {
         string answer = await RawAsync($"{line}\r\nHost: a\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 

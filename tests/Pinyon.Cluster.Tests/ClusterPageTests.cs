@@ -9,5 +9,5 @@ public sealed class ClusterPageTests
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public Task Section_EveryCommand_AnswersAsShown(string title) => Page.TypeAsync(title);
+    public Task Section_EveryCommand_PrintsTheDocumentedOutput(string title) => Page.TypeAsync(title);
 }

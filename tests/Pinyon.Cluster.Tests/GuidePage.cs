@@ -36,14 +36,14 @@ internal sealed partial class GuidePage(string name)
         Tier.RequireProgram("curl");
         if (text.Contains("$ etcd ")) Tier.RequireProgram("etcd");
         Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine allows no mounts of one's own.");
-        await using FileStream? turn = isApart ? null : await RunScript.TakeTurnAsync();
+        await using FileStream? turn = isApart ? null : await RunScript.ReservePortsAsync();
 
         ShownCommand[] commands = ShownCommand.In(text);
         string[] answers = $"\n{await RunAsync(commands, isApart)}".Split($"\n{Mark}")[1..];
         for (int i = 0; i < commands.Length; i++)
         {
             answers.Length.ShouldBeGreaterThan(i + 1, $"$ {commands[i].Line}\n--- did not end");
-            commands[i].ShouldHaveAnswered(answers[i]);
+            commands[i].ShouldHavePrinted(answers[i]);
         }
     }
 
@@ -69,7 +69,7 @@ internal sealed partial class GuidePage(string name)
                 "--signal=KILL", "200", .. isApart ? Unshare : [], "env", "--chdir", directory, $"TMPDIR={directory}",
                 "bash", "page",
             ]);
-            page.Patience = TimeSpan.FromMinutes(4);
+            page.WaitTimeout = TimeSpan.FromMinutes(4);
             await page.ExitAsync(Cancellation);
             string errors = await File.ReadAllTextAsync(Path.Combine(directory, "errors"), Cancellation);
             TestContext.Current.TestOutputHelper?.WriteLine($"{page.Output}\n{errors}");

@@ -40,7 +40,7 @@ public sealed class HostsTests(ITestOutputHelper output)
         output.WriteLine($"cut off, and back: {report}");
 
         report.Failed.ShouldBeEmpty();
-        await ShouldAllBeAsync(cluster, load.Kept, HttpStatusCode.OK);
+        await ShouldAllBeAsync(cluster, load.AcknowledgedKeys, HttpStatusCode.OK);
     }
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class HostsTests(ITestOutputHelper output)
     [Theory]
     [InlineData("")]
     [InlineData("default;replicas=1")]
-    public async Task Sides_OfASplit_ServeAndHaveTheNewestOfBothAfterIt(string groups)
+    public async Task Sides_OfAPartition_ServeAndKeepTheNewestWritesAfterItHeals(string groups)
     {
         using var network = HostNetwork.Create(3);
         await using LocalCluster cluster = await StartAsync(network, groups);

@@ -36,20 +36,20 @@ internal sealed class HotKeysClient(
 
     /// <summary>Sends the requests.</summary>
     /// <param name="operations">The number of requests.</param>
-    /// <param name="onAnswer">Called for each response as it arrives.</param>
-    public async Task RunAsync(int operations, Action<Operation> onAnswer)
+    /// <param name="onResponse">Called for each response as it arrives.</param>
+    public async Task RunAsync(int operations, Action<Operation> onResponse)
     {
         for (int i = 0; i < operations; i++)
         {
             ServerNode node = nodes[_random.Next(nodes.Count)];
             string key = Keys[_random.Next(Keys.Count)];
-            Operation operation = await AskAsync(node, key);
+            Operation operation = await RequestAsync(node, key);
             history.Add(key, operation);
-            onAnswer(operation);
+            onResponse(operation);
         }
     }
 
-    private Task<Operation> AskAsync(ServerNode node, string key)
+    private Task<Operation> RequestAsync(ServerNode node, string key)
     {
         // Unique among all clients.
         long value = (1000L * ++_values) + number;

@@ -29,7 +29,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--request-timeout", "1s");
         string key = HotKeysClient.Keys[0];
-        ServerNode owner = cluster.Nodes[await cluster.HolderAsync(key)];
+        ServerNode owner = cluster.Nodes[await cluster.FindOwnerAsync(key)];
         await cluster.DeleteAsync(owner, key);
         int answers = 0;
         Moment frozen = default;
@@ -69,13 +69,13 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     /// <param name="frozen">
     /// A node that every second client avoids, because requests to it wait until it is resumed.
     /// </param>
-    /// <param name="onAnswer">Called for every response.</param>
-    private async Task RunAsync(LocalCluster cluster, ServerNode? frozen, Action<Operation> onAnswer)
+    /// <param name="onResponse">Called for every response.</param>
+    private async Task RunAsync(LocalCluster cluster, ServerNode? frozen, Action<Operation> onResponse)
     {
         ServerNode[] awake = [.. cluster.Nodes.Where(node => node != frozen)];
         await Task.WhenAll(Enumerable.Range(1, Clients)
             .Select(i => new HotKeysClient(i, cluster, i % 2 == 0 ? awake : cluster.Nodes, _history))
-            .Select(client => Task.Run(() => client.RunAsync(Operations, onAnswer))));
+            .Select(client => Task.Run(() => client.RunAsync(Operations, onResponse))));
         Operation[] operations = [.. _history.Operations];
         output.WriteLine(
             $"{operations.Length} operations until {operations.Max(operation => operation.End.Time)}, "

@@ -67,7 +67,7 @@ public sealed class HttpsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatEndsItsSideAfterItsRequest_IsAnswered()
+    public async Task Client_ThatHalfClosesAfterItsRequest_IsAnswered()
     {
         using var socket = new TcpClient();
         await socket.ConnectAsync(IPAddress.Loopback, _node.HttpPort, Cancellation);

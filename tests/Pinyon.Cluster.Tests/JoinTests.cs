@@ -43,7 +43,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     [InlineData("--join", "")]
     [InlineData("--dns", "")]
     [InlineData("--static", "node2=127.0.0.1:1,node1=")]
-    public async Task Node_WithTheNameOfAnother_DoesNotStartAndSaysWhy(string source, string list)
+    public async Task Node_WithTheNameOfAnother_DoesNotStartAndLogsWhy(string source, string list)
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         string[] members = [source, list + AddressOf(cluster.Nodes[0])];
@@ -61,7 +61,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ThatLearnsWhenItRunsThatItsNameIsTaken_EndsAndSaysWhy()
+    public async Task Node_ThatDetectsANameConflictWhileRunning_ExitsAndLogsWhy()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         string[] flags = ["--name", cluster.Nodes[0].Name, "--join", AddressOf(cluster.Nodes[0]), "--memory", "64MB"];
@@ -76,7 +76,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ReplacedWhileItWasFrozen_GivesNoSlotsAway()
+    public async Task Node_ReplacedWhileItWasFrozen_MigratesNoSlots()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode stays, ServerNode hangs) = (cluster.Nodes[0], cluster.Nodes[1]);

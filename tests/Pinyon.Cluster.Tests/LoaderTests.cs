@@ -7,7 +7,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class LoaderTests
 {
     [Fact]
-    public async Task Get_ManyCallersOnAllNodes_AskTheOriginOnce()
+    public async Task Get_ManyCallersOnAllNodes_CallTheOriginOnce()
     {
         await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
@@ -18,7 +18,7 @@ public sealed class LoaderTests
         [
             .. Enumerable.Range(0, 60).Select(i => cluster.GetAsync(cluster.Nodes[i % 3], "_geecache/users/Ann%2FB")),
         ];
-        await origin.Asked;
+        await origin.FirstRequest;
         origin.Answer();
 
         foreach (HttpResponseMessage answer in await Task.WhenAll(callers))
@@ -30,7 +30,7 @@ public sealed class LoaderTests
     }
 
     [Fact]
-    public async Task Get_MissingAtTheOrigin_IsAskedOnceAndRemembered()
+    public async Task Get_MissingAtTheOrigin_IsRequestedOnceAndCached()
     {
         await using var origin = new Origin();
         origin.Answer();
@@ -48,7 +48,7 @@ public sealed class LoaderTests
     }
 
     [Fact]
-    public async Task Get_OriginIsGone_SaysSoAndTheNodesStayWell()
+    public async Task Get_OriginIsGone_FailsAndTheNodesStayHealthy()
     {
         string address = $"http://127.0.0.1:{Ports.Next()}/";
         await using LocalCluster cluster = await LocalCluster.StartAsync("--groups", $"users={address}{{key}}");

@@ -8,7 +8,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
     private const int Clients = 4;
 
     /// <summary>The maximum latency: the request timeout plus a margin for slow machines.</summary>
-    private static readonly TimeSpan Longest = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxLatency = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// The duration of a read lease. Near-cache entries from before a membership change may be served this long after
@@ -39,7 +39,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
         output.WriteLine($"{operations.Length} operations until {operations.Max(operation => operation.End.Time)}");
         _history.Check(Consistency.Register);
         operations.Where(operation => operation.Kind is not OperationKind.Change)
-            .ShouldAllBe(operation => operation.End.Time - operation.Start.Time < Longest);
+            .ShouldAllBe(operation => operation.End.Time - operation.Start.Time < MaxLatency);
         await cluster.ShouldAnswerAsync();
         foreach (ServerNode node in cluster.Nodes)
         {
@@ -49,7 +49,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public async Task File_ThatIsWrong_IsToldAndChangesNothing()
+    public async Task File_ThatIsWrong_IsReportedAndChangesNothing()
     {
         await using LocalCluster cluster = await LocalCluster.StartWithFileAsync(List);
 

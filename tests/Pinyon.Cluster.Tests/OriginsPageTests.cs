@@ -6,7 +6,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class OriginsPageTests
 {
     [Fact]
-    public Task Page_EveryCommand_AnswersAsShown()
+    public Task Page_EveryCommand_PrintsTheDocumentedOutput()
     {
         Tier.RequireProgram("sqlite3");
         var page = new GuidePage("origins.md") { ShowsErrors = true };

@@ -21,19 +21,19 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Readme_EveryCommand_AnswersAsShown()
+    public async Task Readme_EveryCommand_PrintsTheDocumentedOutput()
     {
         ShownCommand[] commands = ShownCommand.In(TextOf("README.md"));
         commands.Length.ShouldBeGreaterThan(10);
         foreach (ShownCommand command in commands)
         {
             output.WriteLine($"$ {command.Line}");
-            command.ShouldHaveAnswered(await RunAsync(command.Line));
+            command.ShouldHavePrinted(await RunAsync(command.Line));
         }
     }
 
     [Fact]
-    public void Tables_EveryCommandOfOurs_IsOneThatATestTypes()
+    public void Tables_EveryCommandOfOurs_IsRunByATest()
     {
         string[] pages = ["README.md", "docs/guide/coming-from.md", "docs/guide/deploy.md"];
         ShownCommand[] typed = [.. pages.SelectMany(page => ShownCommand.In(TextOf(page)))];

@@ -7,15 +7,15 @@ namespace Pinyon.Cluster.Tests;
 /// </summary>
 internal sealed class RunScript : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(5);
 
     private static volatile bool _isBuilt;
 
-    private readonly FileStream _turn;
+    private readonly FileStream _portLock;
 
     private RunScript(FileStream turn, RunningProcess process)
     {
-        _turn = turn;
+        _portLock = turn;
         Process = process;
     }
 
@@ -30,7 +30,7 @@ internal sealed class RunScript : IAsyncDisposable
     public static async Task<RunScript> StartAsync(string line, bool alwaysBuilds = false)
     {
         Tier.RequireProgram("curl");
-        FileStream turn = await TakeTurnAsync();
+        FileStream turn = await ReservePortsAsync();
         string skip = _isBuilt && !alwaysBuilds ? "1" : "";
 
         // The runner may have set SIGINT to be ignored and variables for its own build.
@@ -38,7 +38,7 @@ internal sealed class RunScript : IAsyncDisposable
             "--chdir", Root, "--default-signal=INT", "-u", "MSBuildExtensionsPath", "-u", "MSBuildSDKsPath",
             "-u", "MSBUILD_EXE_PATH", $"SKIP_BUILD={skip}", "bash", "-c", $"exec {line}",
         ]);
-        process.Patience = Patience; // it builds first, which takes minutes on a busy machine
+        process.WaitTimeout = StartTimeout; // it builds first, which takes minutes on a busy machine
         return new RunScript(turn, process);
     }
 
@@ -58,13 +58,13 @@ internal sealed class RunScript : IAsyncDisposable
         }
 
         await Process.DisposeAsync();
-        await _turn.DisposeAsync();
+        await _portLock.DisposeAsync();
     }
 
     /// <summary>
     /// Waits until no other test uses the script's ports, and reserves them until the result is disposed.
     /// </summary>
-    public static async Task<FileStream> TakeTurnAsync()
+    public static async Task<FileStream> ReservePortsAsync()
     {
         FileStream turn = await LockAsync();
         if (Ports.IsFree(9527) && Ports.IsFree(7946)) return turn;
@@ -77,7 +77,7 @@ internal sealed class RunScript : IAsyncDisposable
     {
         string path = Path.Combine(Path.GetTempPath(), "pinyon-run-script.lock");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(StartTimeout);
         while (true)
         {
             try

@@ -112,7 +112,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_InterruptedDuringTheBuild_EndsAtOnceAndStartsNothing()
+    public async Task Run_InterruptedDuringTheBuild_ExitsAtOnceAndStartsNothing()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh", alwaysBuilds: true);
         await script.Process.LineAsync("Building", Cancellation);

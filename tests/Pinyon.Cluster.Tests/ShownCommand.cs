@@ -4,8 +4,8 @@ namespace Pinyon.Cluster.Tests;
 
 /// <summary>A command on a documentation page, and the output that the page shows for it.</summary>
 /// <param name="Line">The command, or several lines if it is a script.</param>
-/// <param name="Answer">The lines of output that the page shows, which may be a subset.</param>
-internal sealed partial record ShownCommand(string Line, string[] Answer)
+/// <param name="Output">The lines of output that the page shows, which may be a subset.</param>
+internal sealed partial record ShownCommand(string Line, string[] Output)
 {
     /// <summary>
     /// Returns a page's commands in order: the lines after "$ " in console blocks, and whole scripts.
@@ -23,10 +23,10 @@ internal sealed partial record ShownCommand(string Line, string[] Answer)
     /// Checks that the output contains each expected line. "…" matches any text, and a long number or a time matches
     /// any other.
     /// </summary>
-    public void ShouldHaveAnswered(string answer)
+    public void ShouldHavePrinted(string answer)
     {
         string[] lines = answer.ReplaceLineEndings("\n").Split('\n');
-        foreach (string shown in Answer)
+        foreach (string shown in Output)
         {
             string pattern = Changing().Replace(Regex.Escape(shown).Replace("…", ".*"), @"[\d:.]+");
             lines.ShouldContain(

@@ -17,7 +17,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
     private static readonly byte[] HalfABody = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{"u8.ToArray();
 
     [Fact]
-    public async Task TenThousandSlowClients_OnOneNode_AreBoundedAndHarmNobody()
+    public async Task TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers()
     {
         const int limit = 4_000;
         await using LocalCluster cluster = await LocalCluster.StartAsync("--max-connections", $"{limit}");
@@ -47,7 +47,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
             1, "--max-connections", $"{limit}", "--request-timeout", "30s",
             "--groups", $"users={origin.Address}u/{{key}};load-timeout=30s");
         Task<HttpResponseMessage> served = cluster.GetAsync(cluster.Nodes[0], "_geecache/users/Ann");
-        await origin.Asked.WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
+        await origin.FirstRequest.WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
 
         await using SlowClients slow = await SlowClients.ConnectAsync(cluster.Nodes[0], 1_000, limit);
         served.IsCompleted.ShouldBeFalse();

@@ -22,7 +22,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Start_WithManyFaults_SaysThemAllAndExitsWith2()
+    public async Task Start_WithManyErrors_ReportsAllAndExitsWith2()
     {
         using var taken = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         taken.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -61,7 +61,7 @@ public sealed class StartAndStopTests
     [InlineData("--help", "--join HOST:PORT")]
     [InlineData("--help-all", "--static NAME=HOST:PORT")]
     [InlineData("--version", "pinyon-server ")]
-    public async Task Start_AskedForAText_PrintsItAndExitsWith0(string flag, string part)
+    public async Task Start_WithAFlagThatPrintsText_PrintsItAndExitsWith0(string flag, string part)
     {
         await using var server = ServerNode.Run(flag);
 
@@ -71,7 +71,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Stop_ByTerminate_EndsWith0AndSaysSo()
+    public async Task Stop_ByTerminate_ExitsWith0AndSaysSo()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(count: 1);
         await cluster.ShouldAnswerAsync();
@@ -83,7 +83,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Stop_WhileItStarts_EndsWith0()
+    public async Task Stop_WhileItStarts_ExitsWith0()
     {
         CancellationToken cancellationToken = TestContext.Current.CancellationToken;
         using var silent = new TcpListener(IPAddress.Loopback, 0);

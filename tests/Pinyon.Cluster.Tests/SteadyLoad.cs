@@ -18,12 +18,12 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
 
     private readonly HttpClient _client = new(NodeConnections.To(nodes)) { Timeout = TimeSpan.FromSeconds(10) };
     private readonly ConcurrentQueue<Sample> _samples = [];
-    private readonly ConcurrentDictionary<string, bool> _kept = [];
+    private readonly ConcurrentDictionary<string, bool> _acknowledged = [];
     private readonly long _began = Time.GetTimestamp();
     private TaskCompletionSource _underWay = new();
 
     /// <summary>Keys that were set once, and acknowledged.</summary>
-    public IEnumerable<string> Kept => _kept.Keys;
+    public IEnumerable<string> AcknowledgedKeys => _acknowledged.Keys;
 
     /// <summary>Completes when the current run has received one second's worth of responses.</summary>
     public Task UnderWay => _underWay.Task;
@@ -59,7 +59,7 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
         for (int sent = 0; goesOn(Time.GetElapsedTime(start));)
         {
             int due = (int)(Time.GetElapsedTime(start).TotalSeconds * perSecond);
-            while (sent < due) requests.Add(AskAsync(sent++));
+            while (sent < due) requests.Add(RequestAsync(sent++));
             await Task.Delay(Step, Time, TestContext.Current.CancellationToken);
         }
 
@@ -67,7 +67,7 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
         return new Report([.. _samples.OrderBy(sample => sample.Took)]);
     }
 
-    private async Task AskAsync(int number)
+    private async Task RequestAsync(int number)
     {
         Uri node = nodes[number % nodes.Count].Http;
         string key = $"steady-{number % Keys}";
@@ -100,26 +100,26 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
     private async Task<HttpResponseMessage> KeepAsync(Uri node, string key)
     {
         HttpResponseMessage answer = await SetAsync(node, key);
-        if (answer.IsSuccessStatusCode) _kept[key] = true;
+        if (answer.IsSuccessStatusCode) _acknowledged[key] = true;
         return answer;
     }
 
     /// <summary>The result of one request.</summary>
     /// <param name="Took">The time from sending the request to receiving the whole response.</param>
-    /// <param name="Fault">The reason for the failure, or null on success.</param>
-    internal sealed record Sample(TimeSpan Took, string? Fault);
+    /// <param name="Error">The reason for the failure, or null on success.</param>
+    internal sealed record Sample(TimeSpan Took, string? Error);
 
     /// <summary>The results of a run.</summary>
     /// <param name="Samples">The requests, from fastest to slowest.</param>
     internal sealed record Report(IReadOnlyList<Sample> Samples)
     {
-        public IEnumerable<Sample> Failed => Samples.Where(sample => sample.Fault is not null);
+        public IEnumerable<Sample> Failed => Samples.Where(sample => sample.Error is not null);
 
         public override string ToString() =>
             $"{Samples.Count} requests, {Failed.Count()} failed; "
             + string.Join(", ", new[] { 50, 99, 99.9 }.Select(part => $"p{part} {At(part):0.0} ms"))
             + $", longest {Samples[^1].Took.TotalMilliseconds:0} ms"
-            + string.Concat(Failed.GroupBy(sample => sample.Fault).Take(5)
+            + string.Concat(Failed.GroupBy(sample => sample.Error).Take(5)
                 .Select(group => $"\n  {group.Count()} × {group.Key}"));
 
         private double At(double percent) =>

@@ -67,15 +67,15 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_OnEveryPath_NeedsItsRight()
+    public async Task Request_OnEveryPath_NeedsItsPermission()
     {
         foreach ((string method, string path, string? right) in Requests)
         {
-            HttpResponseMessage stranger = await AskAsync(method, path, token: null);
+            HttpResponseMessage anonymous = await AskAsync(method, path, token: null);
             HttpResponseMessage wrong = await AskAsync(method, path, "0123");
             HttpStatusCode expected = right is null ? HttpStatusCode.OK : HttpStatusCode.Unauthorized;
-            (stranger.StatusCode, wrong.StatusCode).ShouldBe((expected, expected), $"{method} /{path}");
-            $"{stranger.Headers.WwwAuthenticate}".ShouldBe(right is null ? "" : "Bearer");
+            (anonymous.StatusCode, wrong.StatusCode).ShouldBe((expected, expected), $"{method} /{path}");
+            $"{anonymous.Headers.WwwAuthenticate}".ShouldBe(right is null ? "" : "Bearer");
             foreach ((string held, string token) in _tokens)
             {
                 HttpResponseMessage answer = await AskAsync(method, path, token);
@@ -92,7 +92,7 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Health_OfAStranger_IsTheStatusAlone()
+    public async Task Health_WithoutAToken_ReturnsOnlyTheStatus()
     {
         (await TextAsync(token: null)).ShouldBe("{\"status\":\"ready\"}\n");
         (await TextAsync(_tokens["read"])).ShouldBe("{\"status\":\"ready\"}\n");
@@ -103,7 +103,7 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Token_TakenFromTheFile_IsRefusedByTheRunningNode()
+    public async Task Token_RemovedFromTheFile_IsRefusedByTheRunningNode()
     {
         (await AskAsync("GET", "key", _tokens["read"])).StatusCode.ShouldBe(HttpStatusCode.NotFound);
 

@@ -14,7 +14,7 @@ public sealed class WithoutSecretTests : IDisposable
         ServerNode member = cluster.Nodes[0];
         await member.StartAsync("--memory", "64MB", "--peer-secret-file", _secret);
 
-        await using var stranger = ServerNode.Run(
+        await using var outsider = ServerNode.Run(
             "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", "--memory", "64MB", "--join", member.Peer);
 
         string line = await member.Process.LineAsync("Rejected a connection to the peer port", cancellation);

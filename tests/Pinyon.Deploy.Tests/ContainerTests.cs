@@ -33,7 +33,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public async Task Page_EveryCommand_AnswersAsShown(string title)
+    public async Task Page_EveryCommand_PrintsTheDocumentedOutput(string title)
     {
         _shell = await engine.EnterAsync("docker", "docker-compose", "curl");
 
@@ -62,7 +62,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     }
 
     [Fact]
-    public async Task Image_ItsOwnHealthCheck_SaysWhetherTheNodeAnswers()
+    public async Task Image_ItsOwnHealthCheck_ReportsWhetherTheNodeResponds()
     {
         _shell = await engine.EnterAsync("openssl");
 

@@ -27,7 +27,7 @@ internal static class DeployPage
             let line = command.Line.EndsWith('&') ? $"{{ {command.Line} }} &>/run/terminal" : command.Line
             select $"printf '\\n{Mark}\\n'\n{line}\n"));
         string[] answers = output.Split($"\n{Mark}")[1..];
-        for (int i = 0; i < commands.Length; i++) commands[i].ShouldHaveAnswered(answers[i]);
+        for (int i = 0; i < commands.Length; i++) commands[i].ShouldHavePrinted(answers[i]);
         return output;
     }
 }

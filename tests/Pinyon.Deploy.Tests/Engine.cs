@@ -13,7 +13,7 @@ public sealed class Engine : IAsyncDisposable
     public const string InTurn = "one at a time";
 
     // The engine runs until it can lock this file, so it also exits when this process is killed.
-    private readonly FileStream _life = File.Create(Path.GetTempFileName(), 1, FileOptions.DeleteOnClose);
+    private readonly FileStream _lifetimeLock = File.Create(Path.GetTempFileName(), 1, FileOptions.DeleteOnClose);
     private readonly Lazy<Task<Shell>> _shell;
     private RunningProcess? _process;
 
@@ -21,7 +21,7 @@ public sealed class Engine : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _life.DisposeAsync();
+        await _lifetimeLock.DisposeAsync();
         if (_process is null) return;
         await _process.ExitAsync(CancellationToken.None);
         await _process.DisposeAsync();
@@ -46,7 +46,7 @@ public sealed class Engine : IAsyncDisposable
                 podman run --rm --volume /usr:/usr:ro machine true
                 export -p >/run/environment
                 echo Containers run.
-                flock 3' 3<{Shell.Quote(_life.Name)}
+                flock 3' 3<{Shell.Quote(_lifetimeLock.Name)}
             """);
         try
         {

@@ -37,7 +37,7 @@ public sealed class KubernetesTests(Engine engine)
     }
 
     [Fact]
-    public async Task Page_EveryCommand_InstallsPodsThatFormAClusterAndHandOver()
+    public async Task Page_EveryCommand_InstallsPodsThatFormAClusterAndMigrateSlots()
     {
         Shell shell = await engine.EnterAsync("helm", "kubectl", "kube-apiserver", "etcd", "openssl", "curl");
         await shell.RunAsync("tests/containers/kubernetes.sh; podman network create --subnet 10.77.0.0/24 pods");

@@ -35,7 +35,7 @@ internal sealed class Shell(string[] before, string preparation)
     public async Task<string> RunAsync(string script, int minutes = 2)
     {
         await using RunningProcess process = Start(script);
-        process.Patience = TimeSpan.FromMinutes(minutes);
+        process.WaitTimeout = TimeSpan.FromMinutes(minutes);
         Task<int> exit = process.ExitAsync(CancellationToken.None);
         await Task.WhenAny(exit);
         if (exit.IsCanceled) Assert.Fail($"{script}\n--- did not end:\n{process.Output}");

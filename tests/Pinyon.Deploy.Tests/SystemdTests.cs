@@ -42,7 +42,7 @@ public sealed class SystemdTests(Engine engine)
     }
 
     [Fact]
-    public async Task Node_WithANotifySocket_SaysThatItIsReadyAliveAndStopping()
+    public async Task Node_WithANotifySocket_NotifiesReadyWatchdogAndStopping()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has abstract sockets.");
         string name = $"pinyon-{Guid.NewGuid()}";

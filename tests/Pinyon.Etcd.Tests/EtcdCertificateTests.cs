@@ -19,7 +19,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatKnowsItsClientsByCertificates_IsReached()
+    public async Task Etcd_ThatRequiresClientCertificates_IsReached()
     {
         EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
         _members.Join("b", OptionsWith(_certificates));
@@ -28,7 +28,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_OfAnotherAuthority_IsNotTrustedAndTheLogSaysWhy()
+    public async Task Etcd_OfAnotherCa_IsNotTrustedAndTheLogSaysWhy()
     {
         using var others = new EtcdCertificates();
 
@@ -38,7 +38,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Authority_WhoseFileHasNoCertificate_IsRefusedAndNotReplacedByTheSystems()
+    public void Ca_WhoseFileHasNoCertificate_IsRefusedAndNotReplacedByTheSystems()
     {
         File.WriteAllText(_certificates.Authority, "");
 
@@ -58,7 +58,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
 
         _certificates.Write("client", TimeSpan.FromDays(1));
 
-        await a.JoinAsync(TestContext.Current.CancellationToken).WaitAsync(Patience, CancellationToken.None);
+        await a.JoinAsync(TestContext.Current.CancellationToken).WaitAsync(WaitTimeout, CancellationToken.None);
         (await _etcd.ControlAsync("get", KeyOf("a"))).ShouldContain("a.test:7946");
     }
 

@@ -26,7 +26,7 @@ public sealed class EtcdClusterTests
     }
 
     [Fact]
-    public async Task Node_WithTheNameOfAnother_DoesNotStartAndSaysWhy()
+    public async Task Node_WithTheNameOfAnother_DoesNotStartAndLogsWhy()
     {
         await using EtcdServer etcd = await EtcdServer.StartAsync();
         await using var cluster = LocalCluster.WithFreePorts(1);

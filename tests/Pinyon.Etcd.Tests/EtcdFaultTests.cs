@@ -68,7 +68,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Revisions_DroppedWhileANodeIsCutOff_LeaveNoGhost()
+    public async Task Revisions_CompactedWhileANodeIsCutOff_LeaveNoStaleMember()
     {
         await _etcd[0].ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946"}""");
         EtcdMembership a = _members.Join("a", Endpoints[2]);

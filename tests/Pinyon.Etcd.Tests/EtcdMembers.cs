@@ -6,7 +6,7 @@ namespace Pinyon.Etcd.Tests;
 /// <summary>Starts and observes in-process members that discover each other through a real etcd.</summary>
 internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<HostPort, Member> _living = [];
     private readonly List<EtcdMembership> _started = [];
@@ -20,7 +20,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
         new(_living.GetValueOrDefault(address));
 
     /// <summary>Makes a member reply to direct probes from now on.</summary>
-    public void Live(Member member) => _living[member.Address] = member;
+    public void MarkAlive(Member member) => _living[member.Address] = member;
 
     public EtcdMembership Join(string name, params Uri[] endpoints) =>
         Join(name, new EtcdOptions { Endpoints = endpoints, LeaseTime = TimeSpan.FromSeconds(2) });
@@ -30,7 +30,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     {
         var source = new EtcdMembership(new Member(name, $"{name}.test:7946"), options, this, Log, time);
         _started.Add(source);
-        Live(source.Current.Members.Single(member => member.Name == name));
+        MarkAlive(source.Current.Members.Single(member => member.Name == name));
         return source;
     }
 
@@ -43,7 +43,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
         EtcdMembership source, Func<IEnumerable<Member>, bool> condition)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         return await source.WatchAsync(limit.Token).FirstAsync(snapshot => condition(snapshot.Members), limit.Token);
     }
 

@@ -23,7 +23,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Members_ThatSeeEachOther_KnowWhichProcessEachIs()
+    public async Task Members_ThatSeeEachOther_KnowEachOthersRunIds()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         EtcdMembership b = _members.Join("b", _etcd.Endpoint);
@@ -36,24 +36,24 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_WhoseEntryExpired_IsSuspectWhileItAnswersAndGoneAfterwards()
+    public async Task Member_WhoseRegistrationExpired_IsSuspectWhileItRepliesAndGoneAfterwards()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await _etcd.ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946","runId":"7"}""");
         await ShowsAsync(a, "a", "b");
         Member b = B with { RunId = 7 };
-        _members.Live(b);
+        _members.MarkAlive(b);
 
         await _etcd.ControlAsync("del", KeyOf("b"));
 
         MembershipSnapshot doubted = await ShowsAsync(a, members => members.Last().State is MemberState.Suspect);
         doubted.Members.Last().ShouldBe(b with { State = MemberState.Suspect });
-        _members.Live(b with { RunId = 8 });   // another process is there now
+        _members.MarkAlive(b with { RunId = 8 });   // another process is there now
         await ShowsAsync(a, "a");
     }
 
     [Fact]
-    public async Task Entry_ThatSomebodyDeleted_IsWrittenAgain()
+    public async Task Registration_ThatWasDeleted_IsWrittenAgain()
     {
         var lease = TimeSpan.FromMinutes(1);
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
@@ -75,10 +75,10 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Name_OfAMemberThatAnswers_IsTaken()
+    public async Task Name_OfAMemberThatReplies_IsAConflict()
     {
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
-        _members.Live(new Member("a", "rival.test:7946") { RunId = 7 });
+        _members.MarkAlive(new Member("a", "rival.test:7946") { RunId = 7 });
 
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
 
@@ -93,11 +93,11 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         await a.JoinAsync(Cancellation);
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using CancellationTokenRegistration end = a.NameConflict.Register(() => ended.TrySetResult());
-        _members.Live(new Member("a", "rival.test:7946") { RunId = 7 });
+        _members.MarkAlive(new Member("a", "rival.test:7946") { RunId = 7 });
 
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
-        await ended.Task.WaitAsync(Patience, Cancellation);
+        await ended.Task.WaitAsync(WaitTimeout, Cancellation);
         (await _members.Log.WaitForAsync("Another node named 'a' is running")).ShouldContain("rival.test:7946");
     }
 

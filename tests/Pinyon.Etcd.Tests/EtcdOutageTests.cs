@@ -17,7 +17,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatIsKilledTwice_IsMissedInTheLogTwice()
+    public async Task Etcd_ThatIsKilledTwice_LogsTwoOutages()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         string[] names = ["a"];
@@ -37,7 +37,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatIsFull_IsSaidInTheLogOnce()
+    public async Task Etcd_ThatIsFull_IsLoggedOnce()
     {
         await _etcd.KillAsync();
         await _etcd.RestartAsync("--quota-backend-bytes", "1"); // etcd now serves reads but rejects writes

@@ -19,7 +19,7 @@ internal sealed class WarningLog : ILoggerFactory, ILogger
     public async Task<string> WaitForAsync(string begin)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        limit.CancelAfter(EtcdMembers.Patience);
+        limit.CancelAfter(EtcdMembers.WaitTimeout);
         while (true)
         {
             string warning = await _warnings.Reader.ReadAsync(limit.Token);

@@ -9,7 +9,7 @@ public sealed class DescriptorTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Clients_MoreThanTheOpenFilesAllowed_HarmNobody()
+    public async Task Clients_MoreThanTheOpenFilesAllowed_DoNotAffectOthers()
     {
         await using var node = new ServerNode("node1", Ports.Next(), Ports.Next()) { MaxDescriptors = MaxDescriptors };
         await node.StartAsync([node]);
@@ -35,7 +35,7 @@ public sealed class DescriptorTests
     }
 
     [Fact]
-    public async Task Clients_ThatComeAllAtOnce_HarmNobody()
+    public async Task Clients_ThatComeAllAtOnce_DoNotAffectOthers()
     {
         await using var node = new ServerNode("node1", Ports.Next(), Ports.Next()) { MaxDescriptors = MaxDescriptors };
         await node.StartAsync([node]);

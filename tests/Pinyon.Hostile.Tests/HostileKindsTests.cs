@@ -9,29 +9,29 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
     private const int Connections = 1_200; // more than the peer port accepts of any one kind
 
     // --memory, --max-in-flight, 64 MB of frames and replies on peer connections, and the idle process
-    private const long MostMemory = (256 + 128 + 64 + 64) << 20;
+    private const long MaxMemory = (256 + 128 + 64 + 64) << 20;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Connections_OfEachKind_HarmNobodyAndLeaveNothing()
+    public async Task Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--memory", "256MB", "--request-timeout", "20s");
         ServerNode victim = cluster.Nodes[0];
-        await StoreAsync(cluster, HostileKind.LongKey, 8_000_000);
-        await StoreAsync(cluster, HostileKind.ShortKey, 60_000);
+        await StoreAsync(cluster, HostileKind.LargeValueKey, 8_000_000);
+        await StoreAsync(cluster, HostileKind.SmallValueKey, 60_000);
         foreach (HostileKind kind in HostileKind.All)
         {
-            var door = new IPEndPoint(IPAddress.Loopback, kind.IsMember ? victim.PeerPort : victim.HttpPort);
+            var listener = new IPEndPoint(IPAddress.Loopback, kind.UsesPeerPort ? victim.PeerPort : victim.HttpPort);
             using (var clients = new HostileClients())
             {
-                await clients.OpenAsync(kind, door, Connections, perSecond: 2_000, Cancellation);
+                await clients.OpenAsync(kind, listener, Connections, perSecond: 2_000, Cancellation);
 
                 await cluster.ShouldAnswerAsync();
                 long memory = victim.Process.PrivateMemory();
                 output.WriteLine($"{kind.Name}: {memory >> 20} MB");
-                memory.ShouldBeLessThan(MostMemory, kind.Name);
+                memory.ShouldBeLessThan(MaxMemory, kind.Name);
             }
         }
 

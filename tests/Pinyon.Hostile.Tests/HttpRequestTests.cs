@@ -86,7 +86,7 @@ public sealed class HttpRequestTests
         using RawClient waiting = await RawClient.ConnectAsync(cluster.Nodes[0]);
         await waiting.SendAsync("GET /_geecache/users/Ann HTTP/1.1\r\nHost: a\r\n\r\n");
         waiting.EndSending();
-        await origin.Asked.WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
+        await origin.FirstRequest.WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
 
         foreach (string key in (string[])["a", "b", "c"])
         {
@@ -104,7 +104,7 @@ public sealed class HttpRequestTests
     }
 
     [Fact]
-    public async Task Client_ThatEndsWithinItsBody_HarmsNobody()
+    public async Task Client_ThatClosesWithinItsBody_DoesNotAffectOthers()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);

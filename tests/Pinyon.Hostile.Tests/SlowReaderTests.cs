@@ -12,19 +12,19 @@ public sealed class SlowReaderTests
     /// Shorter than the time that a client is allowed for these values, so no read succeeds merely because a slow
     /// client was disconnected.
     /// </summary>
-    private const string Patience = "8s";
+    private const string ReadTimeout = "8s";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public async Task LongValues_ThatSlowClientsHold_KeepNobodyFromReadingOthers(int asked)
+    public async Task LargeValues_ThatSlowClientsHold_DoNotBlockReadsOfOtherValues(int asked)
     {
         // A 64 MB node pins at most 8 MB, which is two of these values. The third must wait for one of them.
         const int Values = 5;
         await using LocalCluster cluster = await LocalCluster.StartAsync(
-            2, "--memory", "64MB", "--request-timeout", Patience);
+            2, "--memory", "64MB", "--request-timeout", ReadTimeout);
         List<RawClient> slow = [];
         try
         {
@@ -51,21 +51,21 @@ public sealed class SlowReaderTests
     }
 
     [Fact]
-    public async Task ParkedReplies_ThatOneMemberDoesNotFetch_KeepNoOtherFromItsOwn()
+    public async Task DeferredReplies_ThatOneMemberDoesNotFetch_DoNotBlockOtherMembers()
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync(2, "--request-timeout", Patience);
-        await StoreAsync(cluster, HostileKind.LongKey);
+        await using LocalCluster cluster = await LocalCluster.StartAsync(2, "--request-timeout", ReadTimeout);
+        await StoreAsync(cluster, HostileKind.LargeValueKey);
         using var member = new HostileClients();
-        HostileKind parked = HostileKind.All.Single(kind => kind.Name == "parked");
+        HostileKind deferred = HostileKind.All.Single(kind => kind.Name == "parked");
         foreach (ServerNode owner in cluster.Nodes)
         {
             await member.OpenAsync(
-                parked, new IPEndPoint(IPAddress.Loopback, owner.PeerPort), 20, perSecond: 1_000, Cancellation);
+                deferred, new IPEndPoint(IPAddress.Loopback, owner.PeerPort), 20, perSecond: 1_000, Cancellation);
         }
 
         foreach (ServerNode node in cluster.Nodes)
         {
-            HttpResponseMessage answer = await cluster.GetAsync(node, HostileKind.LongKey);
+            HttpResponseMessage answer = await cluster.GetAsync(node, HostileKind.LargeValueKey);
             answer.StatusCode.ShouldBe(HttpStatusCode.OK, await answer.Content.ReadAsStringAsync(Cancellation));
         }
     }

@@ -38,7 +38,7 @@ public sealed class SmugglingTests
         {
             foreach (string shape in Shapes)
             {
-                string answer = await AskAsync(node, $"{line} HTTP/1.1\r\nHost: a\r\n{shape}{Hidden}");
+                string answer = await RequestAsync(node, $"{line} HTTP/1.1\r\nHost: a\r\n{shape}{Hidden}");
 
                 (await cluster.GetAsync(node, "smuggled")).StatusCode.ShouldBe(HttpStatusCode.NotFound, line + shape);
                 answer.ShouldNotContain("HTTP/1.1 5", Case.Sensitive, line + shape);
@@ -46,12 +46,12 @@ public sealed class SmugglingTests
         }
 
         node.Process.Output.ShouldNotContain(" fail: ");
-        await AskAsync(node, $"GET /a HTTP/1.1\r\nHost: a\r\n\r\n{Hidden}"); // as a pipelined request, it does run
+        await RequestAsync(node, $"GET /a HTTP/1.1\r\nHost: a\r\n\r\n{Hidden}"); // as a pipelined request, it does run
         (await cluster.GetAsync(node, "smuggled")).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 
     [Fact]
-    public async Task Body_TooLargeOrOfAnotherKind_IsRefusedByEveryDialect()
+    public async Task Body_TooLargeOrOfAnotherKind_IsRefusedByEveryApi()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--max-body", "1KB");
         foreach (string line in Writes)
@@ -68,11 +68,11 @@ public sealed class SmugglingTests
         (await cluster.ClientCountsAsync(cluster.Nodes[0])).BodyBytes.ShouldBe(0);
 
         async Task ShouldRefuseAsync(string line, int status, string rest) =>
-            (await AskAsync(cluster.Nodes[0], $"{line} HTTP/1.1\r\nHost: a\r\n{rest}"))
+            (await RequestAsync(cluster.Nodes[0], $"{line} HTTP/1.1\r\nHost: a\r\n{rest}"))
                 .ShouldStartWith($"HTTP/1.1 {status}", Case.Sensitive, line + rest);
     }
 
-    private static async Task<string> AskAsync(ServerNode node, string request)
+    private static async Task<string> RequestAsync(ServerNode node, string request)
     {
         using RawClient client = await RawClient.ConnectAsync(node);
         await client.SendAsync($"{request}GET /a HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");

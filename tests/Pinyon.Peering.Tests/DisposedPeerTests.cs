@@ -11,7 +11,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     private const int Large = 900_000;
     private const long Quarter = 2 << 20;
 
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ManualTimeProvider _time = new();
     private readonly PeerTransport _transport;
@@ -45,15 +45,15 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(Large)]
-    public async Task Call_ThatWaitsForItsAnswer_IsUnreachable(int length)
+    public async Task Call_ThatWaitsForItsReply_IsUnreachable(int length)
     {
         _held.Hold();
-        Task<PeerReply> asked = AskAsync(PeerRequests.Set("k"u8, new byte[length]));
+        Task<PeerReply> asked = SendAsync(PeerRequests.Set("k"u8, new byte[length]));
         await _held.Arrived;
 
         _peer.Dispose();
 
-        (await FaultAsync(asked)).WasNeverSent.ShouldBeFalse();
+        (await GetFailureAsync(asked)).WasNeverSent.ShouldBeFalse();
     }
 
     [Fact]
@@ -62,12 +62,12 @@ public sealed class DisposedPeerTests : IAsyncLifetime
         using BudgetReservation all = _transport.Budgets.RequestsSent.TryReserve(Quarter)!;
         // a single value would be streamed and use no budget
         PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);
-        Task<PeerReply> asked = AskAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
+        Task<PeerReply> asked = SendAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
         await _time.WhenTimersAsync(2);
 
         _peer.Dispose();
 
-        await FaultAsync(asked);
+        await GetFailureAsync(asked);
         _held.Requests.ShouldBeEmpty();
     }
 
@@ -75,21 +75,21 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     public async Task Call_WhoseReplyWaitsForTheBudget_IsUnreachableAndHoldsNothing()
     {
         BudgetReservation all = _transport.Budgets.RepliesReceived.TryReserve(Quarter)!;
-        Task<PeerReply> asked = AskAsync(PeerRequests.Get([1], [2]));
+        Task<PeerReply> asked = SendAsync(PeerRequests.Get([1], [2]));
         await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
         _peer.Dispose();
 
-        await FaultAsync(asked);
+        await GetFailureAsync(asked);
         all.Dispose();
         _transport.Budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0);
     }
 
-    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.SendAsync(request, Long, Token).AsTask();
+    private Task<PeerReply> SendAsync(PeerRequest request) => _peer.SendAsync(request, LongTimeout, Token).AsTask();
 
-    private static async Task<PeerException> FaultAsync(Task<PeerReply> asked)
+    private static async Task<PeerException> GetFailureAsync(Task<PeerReply> asked)
     {
-        var fault = await Should.ThrowAsync<PeerException>(asked.WaitAsync(Long, TimeProvider.System, Token));
+        var fault = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, TimeProvider.System, Token));
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
         return fault;
     }

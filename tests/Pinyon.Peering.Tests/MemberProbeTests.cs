@@ -20,7 +20,7 @@ public sealed class MemberProbeTests : IPeerHandler
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Ask_Member_IsItsNameAndInstance(bool isEncrypted)
+    public async Task Probe_Member_ReturnsItsNameAndRunId(bool isEncrypted)
     {
         var options = new PeeringOptions
         {
@@ -33,22 +33,22 @@ public sealed class MemberProbeTests : IPeerHandler
         Member? found = await transport.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token);
 
         found.ShouldBe(new Member("node1", host.Address.Authority) { RunId = 7 });
-        host.Complaints.ShouldBeEmpty();
+        host.Warnings.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Ask_MemberOfAnotherCluster_IsNobody()
+    public async Task Probe_MemberOfAnotherCluster_ReturnsNull()
     {
         var options = new PeeringOptions { Identity = MemberFiles.WithSecret("node1", MemberFiles.Secret) };
         await using GrpcHost host = await GrpcHost.StartAsync(this, options);
-        using var stranger = new PeerTransport(
+        using var outsider = new PeerTransport(
             new PeeringOptions { Identity = MemberFiles.WithSecret("node2", new string('7', 64)) });
 
-        (await stranger.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token)).ShouldBeNull();
+        (await outsider.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token)).ShouldBeNull();
     }
 
     [Fact]
-    public async Task Ask_ProcessThatTakesTheConnectionAndSaysNothing_IsNobodyAfterTwoSeconds()
+    public async Task Probe_ProcessThatAcceptsAndStaysSilent_ReturnsNullAfterTwoSeconds()
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();

@@ -21,7 +21,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private const int Large = 900_000;
     private const long Quarter = 2 << 20;
 
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
     private static readonly PeeringOptions Options = new()
     {
         MaxMessageBytes = 4 << 20,
@@ -85,15 +85,15 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task ManyAtOnce_SetAndGet_AllSucceedWithinTheRooms()
+    public async Task ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets()
     {
         IPeer peer = Connect(_host, _transport);
         byte[] value = new byte[Large];
         new Random(7).NextBytes(value);
 
-        await Task.WhenAll(Keys(40).Select(key => peer.SendAsync(Set(key, value), Long, Token).AsTask()));
+        await Task.WhenAll(Keys(40).Select(key => peer.SendAsync(Set(key, value), LongTimeout, Token).AsTask()));
         PeerReply[] replies = await Task.WhenAll(
-            Keys(40).Select(key => peer.SendAsync(Get(key), Long, Token).AsTask()));
+            Keys(40).Select(key => peer.SendAsync(Get(key), LongTimeout, Token).AsTask()));
 
         foreach (PeerReply reply in replies)
         {
@@ -102,12 +102,12 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             received.ToArray().AsSpan().SequenceEqual(value).ShouldBeTrue();
         }
 
-        foreach (MessageBudget room in new[]
+        foreach (MessageBudget budget in new[]
         {
             _transport.Budgets.RequestsSent, Owners.RequestsReceived, _transport.Budgets.RepliesReceived,
         })
         {
-            room.Statistics.PeakBytes.ShouldBeInRange(Large, Quarter);
+            budget.Statistics.PeakBytes.ShouldBeInRange(Large, Quarter);
         }
 
         (_transport.Budgets.RequestsSent.Statistics.Waited + _transport.Budgets.RepliesReceived.Statistics.Waited)
@@ -116,45 +116,45 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Message_LongerThanItsQuarter_GoesAlone()
+    public async Task Message_LargerThanItsQuarterOfTheBudget_IsSentAlone()
     {
         IPeer peer = Connect(_host, _transport);
         byte[] value = new byte[3 << 20];
 
-        await Task.WhenAll(Keys(4).Select(key => peer.SendAsync(Set(key, value), Long, Token).AsTask()));
+        await Task.WhenAll(Keys(4).Select(key => peer.SendAsync(Set(key, value), LongTimeout, Token).AsTask()));
 
         Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeInRange(value.Length, value.Length + 100);
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public async Task Request_NoRoomHere_IsBusyAndNeverSent()
+    public async Task Request_NoBudgetHere_IsBusyAndNeverSent()
     {
         using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
-        Task<PeerReply> asked = Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+        Task<PeerReply> asked = Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
         await _time.WhenTimersAsync(2);
 
-        _time.Advance(Long);
+        _time.Advance(LongTimeout);
 
-        (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
+        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
         _held.Requests.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Request_NoRoomAtTheOwner_IsBusyBeforeItsTimeIsOver()
+    public async Task Request_NoBudgetAtTheOwner_IsBusyBeforeItsTimeIsOver()
     {
         using BudgetReservation all = TakeAll(Owners.RequestsReceived);
         Task<PeerReply> asked = Connect(_heldHost, _transport)
-            .SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+            .SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
         while (Owners.RequestsReceived.Statistics.Waiting == 0)
         {
             asked.IsCompleted.ShouldBeFalse();
             await Task.Yield();
         }
 
-        _ownersTime.Advance(Long - TimeSpan.FromMilliseconds(100));
+        _ownersTime.Advance(LongTimeout - TimeSpan.FromMilliseconds(100));
 
-        PeerException fault = await FaultAsync(asked);
+        PeerException fault = await GetFailureAsync(asked);
         fault.Failure.ShouldBe(PeerFailure.Busy);
         fault.Message.ShouldContain("bytes of the message budget");
         _held.Requests.ShouldBeEmpty();
@@ -162,28 +162,28 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reply_NoRoomHere_IsBusy()
+    public async Task Reply_NoBudgetHere_IsBusy()
     {
         await SetAsync("k");
         using BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
-        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, Token).AsTask();
+        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), LongTimeout, Token).AsTask();
         await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
-        _time.Advance(Long);
+        _time.Advance(LongTimeout);
 
-        (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
+        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
         all.Dispose();
         _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout); // the deferred reply was never fetched
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public async Task Reply_CallerLeavesWhileItWaits_HoldsNothingAtEitherEnd()
+    public async Task Reply_CallerCancelsWhileItWaits_HoldsNothingAtEitherEnd()
     {
         await SetAsync("k");
         BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
         using var leaving = new CancellationTokenSource();
-        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), Long, leaving.Token).AsTask();
+        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), LongTimeout, leaving.Token).AsTask();
         await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
         await leaving.CancelAsync();
@@ -197,10 +197,10 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reply_BreaksOff_GivesItsRoomBack()
+    public async Task Reply_BreaksOff_ReleasesItsBudget()
     {
         await using GrpcHost broken = await GrpcHost.StartAsync(
-            endpoints => Misbehaviour.Map(endpoints, context => Misbehaviour.AnswerAsync(context, HalfOfLarge)));
+            endpoints => MisbehavingServers.Map(endpoints, context => MisbehavingServers.ReplyAsync(context, HalfOfLarge)));
 
         PeerRequest update = Set("k", []) with
         {
@@ -208,42 +208,42 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             Items = [new PeerItem("k", new byte[Large]) { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }],
         };
 
-        await FaultAsync(Connect(broken, _transport).SendAsync(update, Long, Token).AsTask());
+        await GetFailureAsync(Connect(broken, _transport).SendAsync(update, LongTimeout, Token).AsTask());
 
         _transport.Budgets.RepliesReceived.Statistics.PeakBytes.ShouldBe(Large);
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public async Task Reply_WithoutValues_NeedsNoRoom()
+    public async Task Reply_WithoutValues_NeedsNoBudget()
     {
         using BudgetReservation all = TakeAll(_transport.Budgets.RepliesReceived);
         PeerItem[] items = [.. Keys(20_000).Select(key => new PeerItem(new CacheKey(key)))];
         PeerRequest delete = Set("k", []) with { Operation = PeerOperation.Delete, Items = items };
 
-        PeerReply reply = await Connect(_host, _transport).SendAsync(delete, Long, Token);
+        PeerReply reply = await Connect(_host, _transport).SendAsync(delete, LongTimeout, Token);
 
         reply.Results.Length.ShouldBe(items.Length);
     }
 
     [Fact]
-    public async Task Request_HandlerFails_GivesItsRoomBack()
+    public async Task Request_HandlerFails_ReleasesItsBudget()
     {
         _held.FailsNext = true;
 
-        (await FaultAsync(Connect(_heldHost, _transport).SendAsync(Set("k", new byte[Large]), Long, Token).AsTask()))
+        (await GetFailureAsync(Connect(_heldHost, _transport).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask()))
             .Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public async Task Request_CannotBeRead_GivesItsRoomBack()
+    public async Task Request_CannotBeRead_ReleasesItsBudget()
     {
         string name = new('n', 300);
         PeerRequest wrong = Set("k", new byte[Large]) with { Group = name };
 
-        (await FaultAsync(Connect(_heldHost, _transport).SendAsync(wrong, Long, Token).AsTask()))
+        (await GetFailureAsync(Connect(_heldHost, _transport).SendAsync(wrong, LongTimeout, Token).AsTask()))
             .Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeGreaterThan(Large);
@@ -251,25 +251,25 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_HandlerOutlivesItsCall_HoldsItsRoomUntilItEnds()
+    public async Task Request_HandlerOutlivesItsCall_HoldsItsBudgetUntilItEnds()
     {
         _held.Hold();
         Task<PeerReply> asked = Connect(_heldHost, _transport)
-            .SendAsync(Set("k", new byte[Large]), Long, Token).AsTask();
+            .SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
         await _held.Arrived;
 
-        _ownersTime.Advance(Long);
+        _ownersTime.Advance(LongTimeout);
 
-        (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.TimedOut);
+        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.TimedOut);
         Owners.RequestsReceived.Statistics.Bytes.ShouldBeGreaterThan(Large);
         _held.Release();
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public async Task Request_HalfOfIt_HoldsItsRoomForSecondsOnly()
+    public async Task Request_HalfOfIt_HoldsItsBudgetForSecondsOnly()
     {
-        using var client = new RawBulk(_host.Address);
+        using var client = new RawBulkClient(_host.Address);
         Task<StatusCode> calling = client.StallAsync(HalfOfLarge, Token);
         await OwnerHoldsOneAsync(calling);
 
@@ -280,14 +280,14 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Revoke_NoRoomAnywhere_IsCarriedOut()
+    public async Task Revoke_NoBudgetAnywhere_IsCarriedOut()
     {
         using BudgetReservation sent = TakeAll(_transport.Budgets.RequestsSent);
         using BudgetReservation taken = TakeAll(Owners.RequestsReceived);
         PeerItem[] keys = [.. Keys(3_000).Select(key => new PeerItem(new CacheKey(new byte[100])))];
         var revoke = new PeerRequest(PeerOperation.Invalidate, "group", PeerRequests.Header, keys);
 
-        PeerReply reply = await Connect(_host, _transport).SendAsync(revoke, Long, Token);
+        PeerReply reply = await Connect(_host, _transport).SendAsync(revoke, LongTimeout, Token);
 
         reply.Results.Length.ShouldBe(keys.Length);
     }
@@ -298,14 +298,14 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         PeerItem[] keys = [.. Enumerable.Range(0, 300).Select(_ => new PeerItem(new CacheKey(new byte[1_000])))];
         var request = new PeerRequest(PeerOperation.Get, "group", PeerRequests.Header, keys);
 
-        PeerReply reply = await Connect(_heldHost, _transport).SendAsync(request, Long, Token);
+        PeerReply reply = await Connect(_heldHost, _transport).SendAsync(request, LongTimeout, Token);
 
         reply.Results.Length.ShouldBe(keys.Length);
         await ShouldBeEmptyAsync();
     }
 
     [Fact]
-    public void Options_LessRoomThanOneMessageTakes_IsRefusedInWords()
+    public void Options_BudgetSmallerThanOneMessage_IsRejectedWithAMessage()
     {
         var options = new PeeringOptions { MaxMessageBytes = 10_000, MaxInFlightBytes = 9_999 };
 
@@ -330,16 +330,16 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             new PeerItem(new CacheKey(key + "b"), value.AsMemory(value.Length / 2)),
         ]);
 
-    private static BudgetReservation TakeAll(MessageBudget room) => room.TryReserve(2 * Quarter).ShouldNotBeNull();
+    private static BudgetReservation TakeAll(MessageBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
 
     private static IPeer Connect(GrpcHost host, PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("node2", $"127.0.0.1:{host.Address.Port}"));
 
-    private static async Task<PeerException> FaultAsync(Task<PeerReply> asked) =>
+    private static async Task<PeerException> GetFailureAsync(Task<PeerReply> asked) =>
         await Should.ThrowAsync<PeerException>(asked);
 
     private async Task SetAsync(string key) =>
-        await Connect(_host, _transport).SendAsync(Set(key, new byte[Large]), Long, Token);
+        await Connect(_host, _transport).SendAsync(Set(key, new byte[Large]), LongTimeout, Token);
 
     private async Task OwnerHoldsOneAsync(Task calling)
     {
@@ -356,13 +356,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         foreach (MessageBudgets budgets in new[] { _transport.Budgets, _slow.Budgets, Owners })
         {
-            foreach (MessageBudget room in new[]
+            foreach (MessageBudget budget in new[]
             {
                 budgets.RequestsSent, budgets.RequestsReceived, budgets.RepliesSent, budgets.RepliesReceived,
             })
             {
-                Task<BudgetReservation?> all = room.ReserveAsync(2 * Quarter, Long, Token).AsTask();
-                (await all.WaitAsync(Long, Token)).ShouldNotBeNull().Dispose();
+                Task<BudgetReservation?> all = budget.ReserveAsync(2 * Quarter, LongTimeout, Token).AsTask();
+                (await all.WaitAsync(LongTimeout, Token)).ShouldNotBeNull().Dispose();
             }
         }
     }

@@ -11,7 +11,7 @@ namespace Pinyon.Peering.Tests;
 /// <summary>Tests which requests use the peer connection and which use the bulk connection.</summary>
 public sealed class PeerTests : IDisposable
 {
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
     private readonly PeerTransport _transport = new(new PeeringOptions());
@@ -33,7 +33,7 @@ public sealed class PeerTests : IDisposable
     }
 
     [Fact]
-    public async Task Ask_EveryShortRequest_GoesByLane()
+    public async Task Send_EverySmallRequest_GoesByPeerConnection()
     {
         PeerItem set = new("k", new byte[60_000]);
         PeerHeader final = PeerRequests.Header with { IsFinal = true };
@@ -48,30 +48,30 @@ public sealed class PeerTests : IDisposable
             new(PeerOperation.Update, "g", final, [new("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }]),
             new(PeerOperation.Clear, "g", final, [new PeerItem(default)]),
         ];
-        Task<PeerReply>[] asked = [.. requests.Select(AskAsync)];
+        Task<PeerReply>[] asked = [.. requests.Select(SendAsync)];
 
-        using RawLane lane = await RawLane.AcceptAsync(_owner);
+        using RawPeerConnection peerConnection = await RawPeerConnection.AcceptAsync(_owner);
         List<PeerOperation> arrived = [];
         foreach (PeerRequest _ in requests)
         {
-            (FrameHeader frame, byte[] message) = await lane.ReadAsync();
+            (FrameHeader frame, byte[] message) = await peerConnection.ReadAsync();
             RequestCodec.Read(message, out PeerRequest? request).ShouldBe(ProtocolError.None);
             arrived.Add(request!.Operation);
             PeerResult[] results = [.. request.Items.Select(_ => new PeerResult(PeerStatus.NoSuchGroup))];
-            await lane.ReplyAsync(frame.RequestId, new PeerReply(1, 2, results));
+            await peerConnection.ReplyAsync(frame.RequestId, new PeerReply(1, 2, results));
         }
 
         arrived.ShouldBe(requests.Select(request => request.Operation));
-        await Task.WhenAll(asked).WaitAsync(Long, Token);
+        await Task.WhenAll(asked).WaitAsync(LongTimeout, Token);
     }
 
     [Theory]
     [InlineData(1, 70_000)]
     [InlineData(5_000, 0)]
-    public async Task Ask_LongRequest_GoesInBulk(int count, int length)
+    public async Task Send_LargeRequest_GoesInBulk(int count, int length)
     {
         PeerItem[] items = [.. Enumerable.Range(0, count).Select(i => new PeerItem($"k{i}", new byte[length]))];
-        Task<PeerReply> asked = AskAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
+        Task<PeerReply> asked = SendAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
 
         using Socket connection = await _owner.AcceptSocketAsync(Token);
         byte[] first = new byte[3];
@@ -91,7 +91,7 @@ public sealed class PeerTests : IDisposable
         SynchronizationContext.SetSynchronizationContext(before);
     }
 
-    private Task<PeerReply> AskAsync(PeerRequest request) => _peer.SendAsync(request, Long, Token).AsTask();
+    private Task<PeerReply> SendAsync(PeerRequest request) => _peer.SendAsync(request, LongTimeout, Token).AsTask();
 
     private sealed class IdleContext : SynchronizationContext
     {

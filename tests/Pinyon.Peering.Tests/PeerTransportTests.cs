@@ -13,7 +13,7 @@ namespace Pinyon.Peering.Tests;
 /// </summary>
 public sealed class PeerTransportTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly RecordingPeerHandler _handler = new();
     private readonly PeerTransport _transport = new(new PeeringOptions { MaxMessageBytes = 64 << 20 });
@@ -52,15 +52,15 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_EachOperation_ArrivesWithItsHeader()
+    public async Task Send_EachOperation_ArrivesWithItsHeader()
     {
         IPeer peer = Connect(_host.Address.Port);
 
-        await AskAsync(peer, PeerRequests.Get("a"u8));
-        await AskAsync(peer, PeerRequests.Get([1], [2]));
-        await AskAsync(peer, PeerRequests.Set("b"u8, [7]));
-        await AskAsync(peer, PeerRequests.Delete("c"u8));
-        await AskAsync(peer, PeerRequests.Replicate("d"u8, version: 5));
+        await SendAsync(peer, PeerRequests.Get("a"u8));
+        await SendAsync(peer, PeerRequests.Get([1], [2]));
+        await SendAsync(peer, PeerRequests.Set("b"u8, [7]));
+        await SendAsync(peer, PeerRequests.Delete("c"u8));
+        await SendAsync(peer, PeerRequests.Replicate("d"u8, version: 5));
 
         _handler.Requests.Select(request => (request.Operation, request.Items.Length)).ShouldBe(
         [
@@ -73,18 +73,18 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_Moved_NamesTheOwner()
+    public async Task Send_Moved_NamesTheOwner()
     {
         var owner = new Member("node3", "127.0.0.1:7948", weight: 2);
         _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Moved, Owner: owner)]);
 
-        PeerReply reply = await AskAsync(Connect(_host.Address.Port), PeerRequests.Get("k"u8));
+        PeerReply reply = await SendAsync(Connect(_host.Address.Port), PeerRequests.Get("k"u8));
 
         reply.Results.Single().Owner.ShouldBe(owner);
     }
 
     [Fact]
-    public async Task Ask_SixtyMegabytes_TravelBothWays()
+    public async Task Send_SixtyMegabytes_TravelBothWays()
     {
         byte[] value = new byte[60 << 20];
         new Random(7).NextBytes(value);
@@ -92,14 +92,14 @@ public sealed class PeerTransportTests : IAsyncLifetime
             1, 2, [.. request.Items.Select(item => new PeerResult(PeerStatus.Found, item.Value))]);
         PeerRequest set = PeerRequests.Set("k"u8, value); // a single value would be streamed in chunks
 
-        PeerReply reply = await AskAsync(
+        PeerReply reply = await SendAsync(
             Connect(_host.Address.Port), set with { Items = [set.Items[0], new PeerItem("other")] });
 
         (await reply.ReadToEndAsync(Token)).Results[0].Value.Span.SequenceEqual(value).ShouldBeTrue();
     }
 
     [Fact]
-    public async Task Ask_RequestTooLarge_IsTooLargeAndReplyTooLargeIsBroken()
+    public async Task Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage()
     {
         using var small = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1000 });
         IPeer timid = Connect(_host.Address.Port, small);
@@ -112,7 +112,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_HandlerThrowsOrMiscounts_IsBroken()
+    public async Task Send_HandlerThrowsOrMiscounts_IsInvalidMessage()
     {
         IPeer peer = Connect(_host.Address.Port);
         _handler.Answer = _ => throw new InvalidOperationException("bug");
@@ -126,7 +126,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_InvalidRequest_IsBrokenAndNeverReachesTheHandler()
+    public async Task Send_InvalidRequest_IsInvalidMessageAndNeverReachesTheHandler()
     {
         PeerException fault = await FailAsync(Connect(_host.Address.Port), PeerRequests.Get(""u8));
 
@@ -136,7 +136,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_NobodyListens_IsUnreachableInWordsForPeople()
+    public async Task Send_NothingListens_IsUnreachableWithAReadableMessage()
     {
         using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);
         reserved.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -149,7 +149,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_ListenerNeverSpeaks_IsUnreachableLongBeforeTheTimeout()
+    public async Task Send_ListenerNeverSpeaks_IsUnreachableLongBeforeTheTimeout()
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
@@ -161,7 +161,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_ConnectionCloses_IsUnreachable()
+    public async Task Send_ConnectionCloses_IsUnreachable()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -178,7 +178,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_PlainHttpServer_IsNoPeer()
+    public async Task Send_PlainHttpServer_IsNoPeer()
     {
         await using GrpcHost web = await GrpcHost.StartAsync(
             endpoints => endpoints.MapPost("/{**path}", () => "hello"),
@@ -193,7 +193,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_TimeIsOver_IsTimedOut()
+    public async Task Send_TimeoutElapses_IsTimedOut()
     {
         IPeer peer = Connect(_host.Address.Port);
 
@@ -204,12 +204,12 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_CallerHasLeft_IsCancelled()
+    public async Task Send_CallerHasCancelled_IsCancelled()
     {
         IPeer peer = Connect(_host.Address.Port);
 
         await Should.ThrowAsync<OperationCanceledException>(
-            async () => await peer.SendAsync(PeerRequests.Get("k"u8), Long, new CancellationToken(canceled: true)));
+            async () => await peer.SendAsync(PeerRequests.Get("k"u8), LongTimeout, new CancellationToken(canceled: true)));
     }
 
     [Theory]
@@ -226,9 +226,9 @@ public sealed class PeerTransportTests : IAsyncLifetime
     private IPeer Connect(int port, PeerTransport? transport = null) =>
         ((IPeerTransport)(transport ?? _transport)).Connect(new Member("node2", $"127.0.0.1:{port}"));
 
-    private static Task<PeerReply> AskAsync(IPeer peer, PeerRequest request) =>
-        peer.SendAsync(request, Long, Token).AsTask();
+    private static Task<PeerReply> SendAsync(IPeer peer, PeerRequest request) =>
+        peer.SendAsync(request, LongTimeout, Token).AsTask();
 
     private static async Task<PeerException> FailAsync(IPeer peer, PeerRequest request) =>
-        await Should.ThrowAsync<PeerException>(AskAsync(peer, request));
+        await Should.ThrowAsync<PeerException>(SendAsync(peer, request));
 }

@@ -24,7 +24,7 @@ public sealed class ServerHostTests : IDisposable
     {
         string file = Path.Combine(_directory.FullName, "members");
         await File.WriteAllTextAsync(file, "me=me.test:1\n", TestContext.Current.CancellationToken);
-        using var scene = new Scene();
+        using var scene = new TestMachine();
         WebApplication app = ServerHost.Build(
             scene.OptionsOf("--name", "me", "--members-file", file, "--memory", "16MB", "--peer-listen", "2"), _time);
         var source = app.Services.GetRequiredService<IMembershipProvider>();
@@ -45,12 +45,12 @@ public sealed class ServerHostTests : IDisposable
     [Theory]
     [InlineData("--http", "--peer-listen")]
     [InlineData("--peer-listen", "--http")]
-    public async Task Start_PortThatIsTakenSinceTheCheck_IsOneSentenceAndNoLog(string taken, string free)
+    public async Task Start_PortThatIsTakenSinceTheCheck_IsOneErrorMessageAndNoLog(string taken, string free)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
-        using var scene = new Scene();
+        using var scene = new TestMachine();
         await using WebApplication app = ServerHost.Build(
             scene.OptionsOf(taken, $"{port}", free, $"{Ports.Next()}", "--memory", "16MB"), TimeProvider.System);
         using var log = new ErrorLines();
@@ -65,7 +65,7 @@ public sealed class ServerHostTests : IDisposable
     [Fact]
     public async Task Requests_WhateverIsLogged_HaveNoLoggerThatMakesAnActivityForEach()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
         await using WebApplication app = ServerHost.Build(
             scene.OptionsOf("--log-level", "debug", "--memory", "16MB"), TimeProvider.System);
 
@@ -80,7 +80,7 @@ public sealed class ServerHostTests : IDisposable
     [InlineData("127.0.0.1:9527", false)]
     public async Task Start_TokensOverPlainHttp_WarnsWhereOthersCanReadThem(string address, bool isWarned)
     {
-        using Scene scene = new Scene().WithFile("tokens", "");
+        using TestMachine scene = new TestMachine().WithFile("tokens", "");
         await using WebApplication app = ServerHost.Build(
             scene.OptionsOf("--http", address, "--tokens", "tokens", "--memory", "16MB"), TimeProvider.System);
         using var log = new ErrorLines();
@@ -97,7 +97,7 @@ public sealed class ServerHostTests : IDisposable
     }
 
     [Fact]
-    public void StartFaults_OfAnExceptionThatNobodyExpects_AreNone() =>
+    public void StartupErrors_OfAnUnexpectedException_AreNone() =>
         StartupErrors.GetMessages(new InvalidOperationException()).ShouldBeEmpty();
 
     private sealed class ErrorLines : ILoggerProvider, ILogger

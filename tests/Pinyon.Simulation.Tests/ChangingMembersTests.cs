@@ -20,38 +20,38 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
-    public void Keys_WhileMembersComeAndGo_AreLostAtAChangeAloneAndNeverStale(string name, int replicas)
+    public void Keys_WhileMembersChange_AreLostOnlyDuringAChangeAndNeverStale(string name, int replicas)
     {
         Operation[] operations = [.. SeedsFor(replicas).SelectMany(seed => Simulation.Run(With(name, replicas), seed))];
 
-        Tell(operations);
+        Report(operations);
         operations.ShouldContain(operation => operation.Kind == OperationKind.Get && operation.Value != null);
     }
 
     [Theory]
     [MemberData(nameof(Worlds))]
-    public void Copies_WhileMembersComeAndGo_AreNeverStaleALeaseAfterAChange(string name, int replicas)
+    public void NearCache_WhileMembersChange_IsNeverStaleOneReadLeaseAfterAChange(string name, int replicas)
     {
-        var copies = new CopyCounting();
-        Scenario scenario = Kinds.ChangingWithCopies(WorldOf(name), Changes, replicas);
-        scenario = scenario with { Ended = copies.Add };
+        var nearCache = new NearCacheTotals();
+        Scenario scenario = ScenarioKinds.ChangingWithNearCache(WorldOf(name), Changes, replicas);
+        scenario = scenario with { Ended = nearCache.Add };
 
         Operation[] operations = [.. SeedsFor(replicas).SelectMany(seed => Simulation.Run(scenario, seed))];
 
-        Tell(operations);
-        output.WriteLine(copies.ToString());
-        copies.Hits.ShouldBeGreaterThan(0);
+        Report(operations);
+        output.WriteLine(nearCache.ToString());
+        nearCache.Hits.ShouldBeGreaterThan(0);
     }
 
     [Theory]
     [MemberData(nameof(Worlds))]
-    public void Loads_WhileMembersComeAndGo_BringNothingThatIsStale(string name, int replicas)
+    public void Loads_WhileMembersChange_NeverReturnStaleValues(string name, int replicas)
     {
-        Scenario scenario = Kinds.ChangingWithLoaders(WorldOf(name), Changes, replicas);
+        Scenario scenario = ScenarioKinds.ChangingWithLoaders(WorldOf(name), Changes, replicas);
 
         Operation[] operations = [.. SeedsFor(replicas).SelectMany(seed => Simulation.Run(scenario, seed))];
 
-        Tell(operations);
+        Report(operations);
         operations.ShouldContain(operation => operation.Kind == OperationKind.Load);
     }
 
@@ -69,13 +69,13 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     private static Scenario WorldOf(string name)
     {
         Scenario scenario = Scenarios.Named(name);
-        return scenario.SlowestMessage > SlowestMessage ? scenario with { SlowestMessage = SlowestMessage } : scenario;
+        return scenario.MaxMessageDelay > SlowestMessage ? scenario with { MaxMessageDelay = SlowestMessage } : scenario;
     }
 
     private static Scenario With(string name, int replicas) =>
-        Kinds.Changing(WorldOf(name), Changes, replicas);
+        ScenarioKinds.Changing(WorldOf(name), Changes, replicas);
 
-    private void Tell(Operation[] operations)
+    private void Report(Operation[] operations)
     {
         Operation[] changes = [.. operations.Where(operation => operation.Kind is OperationKind.Change)];
         Operation[] others = [.. operations.Except(changes)];

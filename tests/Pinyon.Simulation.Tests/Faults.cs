@@ -3,23 +3,23 @@ using Pinyon.Testing.InProcess;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// Faults that start at a random time in the first second and last up to <see cref="World.LongestFault"/>.
+/// Faults that start at a random time in the first second and last up to <see cref="World.MaxFaultDuration"/>.
 /// </summary>
 internal static class Faults
 {
-    private const int MostBreaks = 8;
+    private const int MaxBreaks = 8;
 
     private static readonly TimeSpan LastBegin = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan LongestJump = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxClockJump = TimeSpan.FromMinutes(5);
 
     /// <summary>Injects a random fault other than a membership change.</summary>
-    public static Task AnyAsync(World world) => world.Random.Next(world.HasLanes ? 8 : 6) switch
+    public static Task AnyAsync(World world) => world.Random.Next(world.UsesConnections ? 8 : 6) switch
     {
         0 or 1 => FreezeANodeAsync(world),
         2 or 3 => CutALinkAsync(world),
         4 => SetAClockAsync(world),
-        5 => SplitAsync(world, world.LongestFault),
+        5 => PartitionAsync(world, world.MaxFaultDuration),
         _ => BreakConnectionsAsync(world),
     };
 
@@ -28,7 +28,7 @@ internal static class Faults
     {
         0 or 1 => FreezeANodeAsync(world),
         2 => CutALinkAsync(world),
-        _ => SplitAsync(world, world.LongestFault),
+        _ => PartitionAsync(world, world.MaxFaultDuration),
     };
 
     /// <summary>Moves a node's wall clock forward or back. This must not affect any result.</summary>
@@ -36,7 +36,7 @@ internal static class Faults
     {
         await world.PauseAsync(LastBegin);
         SimulatedNode node = world.AnyNode();
-        TimeSpan jump = world.UpTo(2 * LongestJump) - LongestJump;
+        TimeSpan jump = world.UpTo(2 * MaxClockJump) - MaxClockJump;
         world.Events.AddFault($"the clock of {node.Member.Name} jumps by {jump.TotalSeconds:F0} s");
         node.Time.ShiftWallClock(jump);
     }
@@ -48,10 +48,10 @@ internal static class Faults
         SimulatedNode node = world.AnyNode();
         if (node.Time.IsFrozen) return;
         world.Events.AddFault($"{node.Member.Name} freezes");
-        await world.Watch.SufferAsync(async () =>
+        await world.Watch.RunFaultAsync(async () =>
         {
             world.Freeze(node);
-            await world.PauseAsync(world.LongestFault);
+            await world.PauseAsync(world.MaxFaultDuration);
             world.Thaw(node);
             world.Events.Add($"{node.Member.Name} goes on");
         });
@@ -65,26 +65,26 @@ internal static class Faults
         bool isBothWays = world.Random.Next(2) == 0;
         string way = $"{from.Member.Name} {(isBothWays ? "<->" : "->")} {to.Member.Name}";
         world.Events.AddFault($"{way} is cut");
-        await world.Watch.SufferAsync(async () =>
+        await world.Watch.RunFaultAsync(async () =>
         {
             world.SetLink(from, to, InProcessLinkState.Silent, isBothWays);
-            await world.PauseAsync(world.LongestFault);
+            await world.PauseAsync(world.MaxFaultDuration);
             world.SetLink(from, to, InProcessLinkState.Up, isBothWays);
             world.Events.Add($"{way} works again");
         });
     }
 
     /// <summary>Drops all messages between one or two nodes and the others.</summary>
-    public static async Task SplitAsync(World world, TimeSpan longest)
+    public static async Task PartitionAsync(World world, TimeSpan maxDuration)
     {
         await world.PauseAsync(LastBegin);
         SimulatedNode[] side = [.. new[] { world.AnyNode(), world.AnyNode() }.Distinct()];
         var ways = side.SelectMany(one => world.Nodes.Except(side).Select(other => (one, other))).ToList();
         world.Events.AddFault($"a split cuts off {string.Join(" and ", side.Select(node => node.Member.Name))}");
-        await world.Watch.SufferAsync(async () =>
+        await world.Watch.RunFaultAsync(async () =>
         {
             ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Silent, isBothWays: true));
-            await world.PauseAsync(longest);
+            await world.PauseAsync(maxDuration);
             ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Up, isBothWays: true));
             world.Events.Add("the split heals");
         });
@@ -94,9 +94,9 @@ internal static class Faults
     public static async Task BreakConnectionsAsync(World world)
     {
         SimulatedNode one = world.AnyNode(), other = world.AnyNode(except: one);
-        await world.Watch.SufferAsync(async () =>
+        await world.Watch.RunFaultAsync(async () =>
         {
-            for (int i = world.Random.Next(1, MostBreaks); i > 0; i--)
+            for (int i = world.Random.Next(1, MaxBreaks); i > 0; i--)
             {
                 await world.PauseAsync(LastBegin / 2);
                 world.Events.AddFault($"{one.Member.Name} and {other.Member.Name} lose their connections");

@@ -26,7 +26,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Calm_NothingFails()
+    public void Requests_WithoutFaults_NeverFail()
     {
         Scenario calm = Scenarios.Named("calm");
 

@@ -9,7 +9,7 @@ namespace Pinyon.Simulation.Tests;
 /// </summary>
 public sealed class HybridCacheTests(ITestOutputHelper output)
 {
-    private static readonly Scenario Calm = Kinds.Hybrid(Scenarios.Named("calm"), new Origin());
+    private static readonly Scenario Calm = ScenarioKinds.Hybrid(Scenarios.Named("calm"), new Origin());
 
     [Fact]
     public void Keys_LoadedWrittenAndRemoved_AreLinearizable()
@@ -28,7 +28,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Quiet_EachKey_IsLoadedOnce()
+    public void Keys_WithoutFaultsOrWrites_AreLoadedOnce()
     {
         Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };
 

@@ -14,7 +14,7 @@ internal sealed class HybridRequest(
     private readonly PinyonHybridCache _cache = node.Cache ??= NewCache(node, world);
     private readonly Origin _origin = world.Scenario.Factories!;
 
-    public Task AskAsync(bool isGet) => (isGet ? 0 : world.Random.NextDouble()) switch
+    public Task SendAsync(bool isGet) => (isGet ? 0 : world.Random.NextDouble()) switch
     {
         < 0.5 => GetAsync(),
         < 0.7 => SetAsync(world.NextValue()),
@@ -44,11 +44,11 @@ internal sealed class HybridRequest(
     {
         Operation get = client.Begin(node, OperationKind.Get);
         bool leaves = world.Random.NextDouble() < _origin.Throws;
-        using var patience = new CancellationTokenSource(
+        using var timeout = new CancellationTokenSource(
             leaves ? world.UpTo(_origin.Slowest) + TimeSpan.FromMilliseconds(1) : Timeout.InfiniteTimeSpan, node.Time);
         try
         {
-            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, Tags, patience.Token)
+            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, Tags, timeout.Token)
                 .AsTask().WaitAsync(node.Process.Stopping.Token);
             history.Add(key, client.Ended(get, error: null) with { Value = long.Parse(value) });
         }
@@ -68,7 +68,7 @@ internal sealed class HybridRequest(
 
         Operation load = get with { Kind = OperationKind.Load, Value = value, DisputedUntil = began };
         history.Add(key, load with { End = history.Now() });
-        if (_origin.LongestLife is { } longest) context.Expiration = world.UpTo(longest);
+        if (_origin.MaxTimeToLive is { } longest) context.Expiration = world.UpTo(longest);
         return $"{value}";
     }
 }

@@ -11,22 +11,22 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private const int Names = 7;
 
     /// <summary>The max downtime of a process that restarts. Long enough for the others to declare it dead.</summary>
-    private static readonly TimeSpan LongestAbsence = TimeSpan.FromSeconds(12);
+    private static readonly TimeSpan MaxOutage = TimeSpan.FromSeconds(12);
 
     /// <summary>Roughly the startup time of the native executable.</summary>
-    private static readonly TimeSpan ShortestStart = TimeSpan.FromMilliseconds(75);
+    private static readonly TimeSpan MinStartTime = TimeSpan.FromMilliseconds(75);
 
     private static readonly TimeSpan DrainStep = TimeSpan.FromMilliseconds(5);
 
     /// <summary>The time after which new replicas have all entries.</summary>
-    private static readonly TimeSpan RefillTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ResyncTime = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan JoinTime = TimeSpan.FromMilliseconds(400);
 
     private static readonly Member DeadSeed = new("gone", "gone:7946");
 
     private readonly Random _random = world.Random;
-    private readonly WorldWatch _watch = world.Watch;
+    private readonly WorldMonitor _watch = world.Watch;
     private Member[] _listed = [.. world.Nodes.Select(node => node.Member)];
     private int _upgrades;
 
@@ -47,15 +47,15 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         _listed = restarts ? await WithOneRestartedAsync() : WithOneLessOrMore();
         var after = new MembershipSnapshot(_listed);
         world.Events.AddFault($"the members become {string.Join(", ", _listed.Select(member => member.Name))}");
-        bool[] wereLost = await Task.WhenAll(world.Nodes.Select(node => TellAsync(node, after)));
+        bool[] wereLost = await Task.WhenAll(world.Nodes.Select(node => NotifyAsync(node, after)));
         bool wasAnyLost = await _watch.WhenSettledAsync() || wereLost.Contains(true);
 
         bool isRestart = _watch.Restarting is not null;
         _watch.Restarting = null;
-        await world.PassAsync(world.Scenario.CopiesOutlive);
+        await world.PassAsync(world.Scenario.NearCacheStaleWindow);
         wasAnyLost |= !isRestart && losses != world.Events.Losses;
-        bool mayBeStale = wasAnyLost || world.Scenario.CopiesOutlive > TimeSpan.Zero;
-        if (mayBeStale) _watch.WriteDown("members change", start, history.Now());
+        bool mayBeStale = wasAnyLost || world.Scenario.NearCacheStaleWindow > TimeSpan.Zero;
+        if (mayBeStale) _watch.RecordChange("members change", start, history.Now());
     }
 
     /// <summary>
@@ -81,7 +81,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         await ReturnAsync(old);
         bool wasAnyLost = await _watch.WhenSettledAsync();
         _watch.Restarting = null;
-        if (wasAnyLost || losses != world.Events.Losses) _watch.WriteDown("a node was replaced", start, history.Now());
+        if (wasAnyLost || losses != world.Events.Losses) _watch.RecordChange("a node was replaced", start, history.Now());
     }
 
     /// <summary>Kills processes at the same moment, and starts each replacement at a random time.</summary>
@@ -99,9 +99,9 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         Moment returned = history.Now();
         await _watch.WhenSettledAsync();
         await _watch.WhenNoneIsSpareAsync();
-        _watch.WriteDown("a node was killed", start, history.Now(), isAlone);
+        _watch.RecordChange("a node was killed", start, history.Now(), isAlone);
         // a ring mismatch allows another load
-        if (world.HasOrigin) _watch.WriteDown("another one started", returned, history.Now());
+        if (world.HasOrigin) _watch.RecordChange("another one started", returned, history.Now());
     }
 
     /// <summary>
@@ -109,10 +109,10 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     /// </summary>
     public async Task KillDuringJoinAsync()
     {
-        await world.PassAsync(RefillTime);
+        await world.PassAsync(ResyncTime);
         SimulatedNode old = world.AnyNode();
         await LeaveAsync(old);
-        await world.PassAsync(RefillTime);
+        await world.PassAsync(ResyncTime);
         world.Replace(old, SuccessorOf(old), [.. world.Nodes.Select(node => node.Member)]);   // a seed may be killed
         _watch.Restarting = null;
         await world.PauseAsync(JoinTime);
@@ -128,7 +128,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         SimulatedNode old = world.Nodes[_upgrades++ % world.Nodes.Count];
         await LeaveAsync(old);
         await world.PauseAsync(TimeSpan.FromSeconds(1));
-        world.Replace(old, Anew(old.Member.Name) with { ProtocolVersion = old.Member.ProtocolVersion + 1 }, Seeds());
+        world.Replace(old, Restarted(old.Member.Name) with { ProtocolVersion = old.Member.ProtocolVersion + 1 }, Seeds());
         await _watch.WhenSettledAsync();
         _watch.Restarting = null;
     }
@@ -149,7 +149,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
 
     private async Task ReturnAsync(SimulatedNode old)
     {
-        await world.PassAsync(ShortestStart + world.UpTo(LongestAbsence));
+        await world.PassAsync(MinStartTime + world.UpTo(MaxOutage));
         world.Replace(old, SuccessorOf(old), Seeds());
     }
 
@@ -157,10 +157,10 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     {
         string[] free =
             [.. Enumerable.Range(1, Names).Select(i => $"node{i}").Except(world.Nodes.Select(n => n.Member.Name))];
-        return Anew(_random.Next(2) == 0 ? old.Member.Name : free[_random.Next(free.Length)]);
+        return Restarted(_random.Next(2) == 0 ? old.Member.Name : free[_random.Next(free.Length)]);
     }
 
-    private Member Anew(string name) =>
+    private Member Restarted(string name) =>
         new(name, $"{name}:7946") { RunId = (ulong)_random.NextInt64(1, long.MaxValue) };
 
     /// <summary>Returns either all members, or one dead seed and one live seed.</summary>
@@ -170,8 +170,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private Member[] WithOneLessOrMore()
     {
         Member[] gone = [.. world.Nodes.Select(node => node.Member).Except(_listed)];
-        bool isLeast = _listed.Count(member => member.Weight > 0) == 2; // a last owner could not migrate its slots
-        bool isReturn = gone.Length > 0 && (isLeast || _random.Next(2) == 0);
+        bool isAtMinimum = _listed.Count(member => member.Weight > 0) == 2; // a last owner could not migrate its slots
+        bool isReturn = gone.Length > 0 && (isAtMinimum || _random.Next(2) == 0);
         Member chosen = isReturn ? gone[_random.Next(gone.Length)] : _listed[_random.Next(_listed.Length)];
         return isReturn ? [.. _listed, chosen] : [.. _listed.Where(member => member != chosen)];
     }
@@ -179,7 +179,7 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
     private async Task<Member[]> WithOneRestartedAsync()
     {
         SimulatedNode old = world.NodeOf(_listed[_random.Next(_listed.Length)]);
-        Member member = Anew(old.Member.Name);
+        Member member = Restarted(old.Member.Name);
         await LeaveAsync(old);
         Member[] members = [.. _listed.Select(each => each.Name == member.Name ? member : each)];
         world.Replace(old, member, members);
@@ -188,10 +188,10 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
 
     /// <summary>Gives a node a new member list.</summary>
     /// <returns>Whether a member was lost while the node applied the change.</returns>
-    private async Task<bool> TellAsync(SimulatedNode node, MembershipSnapshot members)
+    private async Task<bool> NotifyAsync(SimulatedNode node, MembershipSnapshot members)
     {
         bool wasLost = false;
-        await world.PauseAsync(world.Scenario.SlowestNews);
+        await world.PauseAsync(world.Scenario.MaxViewChangeDelay);
         ((MutableMembership)node.Source).Set(members);
         while (node.Node.Views.IsChanging || !node.Node.Members.SequenceEqual(members.SlotOwners!.Members))
         {

@@ -16,7 +16,7 @@ internal sealed record Origin
     public double Hangs { get; init; }
 
     /// <summary>The longest time to live of a loaded value; null = unlimited.</summary>
-    public TimeSpan? LongestLife { get; init; }
+    public TimeSpan? MaxTimeToLive { get; init; }
 
     /// <summary>Whether the missing keys of a batch are loaded with one call.</summary>
     public bool TakesMany { get; init; }

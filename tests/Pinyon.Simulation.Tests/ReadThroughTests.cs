@@ -27,7 +27,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     {
         Throws = 0.1,
         Hangs = 0.05,
-        LongestLife = TimeSpan.FromMilliseconds(400),
+        MaxTimeToLive = TimeSpan.FromMilliseconds(400),
     };
 
     private static readonly Scenario Calm = With("calm", new Origin());
@@ -37,35 +37,35 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
-    public void Keys_LoadedFromABadOriginAndWritten_AreLinearizable(string name, bool takesMany)
+    public void Keys_LoadedFromAFaultyOriginAndWritten_AreLinearizable(string name, bool takesMany)
     {
-        var copies = new CopyCounting();
+        var nearCache = new NearCacheTotals();
         Scenario scenario = With(name, Bad with { TakesMany = takesMany }) with
         {
             Keys = takesMany ? 6 : 2, // enough keys that one owner has several
-            Ended = copies.Add,
+            Ended = nearCache.Add,
         };
 
         Operation[] operations = [.. Seeds.Fewer.SelectMany(seed => Simulation.Run(scenario, seed))];
 
-        output.WriteLine($"{Seeds.Fewer.Count()} seeds, {Told(operations)}, {copies}");
+        output.WriteLine($"{Seeds.Fewer.Count()} seeds, {Summarize(operations)}, {nearCache}");
         operations.ShouldContain(load => load.Kind == OperationKind.Load && load.Outcome == OperationOutcome.Failed);
-        copies.Hits.ShouldBeGreaterThan(0);
+        nearCache.Hits.ShouldBeGreaterThan(0);
     }
 
     [Fact]
-    public void Calm_KeysThatAreWrittenToo_AreLoadedAgainOnlyAfterAWrite()
+    public void Keys_WithoutFaults_AreReloadedOnlyAfterAWrite()
     {
         Scenario scenario = Calm with { Rule = LoadsOnceRule.Check };
 
         Operation[] operations = [.. Seeds.Fewer.SelectMany(seed => Simulation.Run(scenario, seed))];
 
-        output.WriteLine($"{Seeds.Fewer.Count()} seeds, {Told(operations)}");
+        output.WriteLine($"{Seeds.Fewer.Count()} seeds, {Summarize(operations)}");
         operations.ShouldAllBe(operation => operation.Outcome == OperationOutcome.Acknowledged);
     }
 
     [Fact]
-    public void Quiet_EachKey_IsLoadedOnce()
+    public void Keys_WithoutFaultsOrWrites_AreLoadedOnce()
     {
         Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };
 
@@ -87,9 +87,9 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
         Simulation.Run(everything, seed).ShouldBe(Simulation.Run(everything, seed));
     }
 
-    private static Scenario With(string name, Origin origin) => Kinds.Loading(Scenarios.Named(name), origin);
+    private static Scenario With(string name, Origin origin) => ScenarioKinds.Loading(Scenarios.Named(name), origin);
 
-    private static string Told(Operation[] operations) =>
+    private static string Summarize(Operation[] operations) =>
         $"{operations.Length} operations: {operations.Count(operation => operation.Kind is OperationKind.Load)} loads, "
         + $"{operations.Count(operation => operation.Outcome is not OperationOutcome.Acknowledged)} without success";
 }

@@ -18,10 +18,10 @@ public sealed class ReplicasTests(ITestOutputHelper output)
     [MemberData(nameof(ScenarioNames))]
     public void HotKeys_WithAReplica_AreLinearizableAndTheReplicaAgrees(string name)
     {
-        long kept = 0;
+        long replicated = 0;
         long skipped = 0;
         long found = 0;
-        Scenario scenario = Kinds.Replicas(Scenarios.Named(name));
+        Scenario scenario = ScenarioKinds.Replicas(Scenarios.Named(name));
         scenario = scenario with
         {
             Settled = scenario.Faults.Count == 0
@@ -29,7 +29,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
                 : scenario.Settled,
             Ended = node =>
             {
-                kept += node.Group.Statistics.Replicas.Replicated;
+                replicated += node.Group.Statistics.Replicas.Replicated;
                 skipped += node.Group.Statistics.Replicas.Skipped;
             },
         };
@@ -37,9 +37,9 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         int operations = Seeds.All.Sum(seed => Simulation.Run(scenario, seed).Count);
 
         output.WriteLine(
-            $"{Seeds.All.Count()} seeds, {operations} operations: {kept} replicated, {skipped} skipped; "
+            $"{Seeds.All.Count()} seeds, {operations} operations: {replicated} replicated, {skipped} skipped; "
             + $"{found} keys had a value in the end");
-        kept.ShouldBeGreaterThan(0);
+        replicated.ShouldBeGreaterThan(0);
         (found > 0).ShouldBe(scenario.Faults.Count == 0);
     }
 
@@ -54,10 +54,10 @@ public sealed class ReplicasTests(ITestOutputHelper output)
             SimulatedNode node = world.AnyNode();
             Member replica = node.Node.Members[node.Node.View.Slots.FallbackOf(KeySlot.Of(key.Bytes.Span))];
             PeerResult owned = await ReadAsync(world.NodeOf(node.Node.GetOwner(key)), key, rank: 0);
-            PeerResult kept = await ReadAsync(world.NodeOf(replica), key, rank: 1);
+            PeerResult replicated = await ReadAsync(world.NodeOf(replica), key, rank: 1);
 
-            (kept.Status, kept.Version).ShouldBe((owned.Status, owned.Version), $"{key} at {replica}");
-            kept.Value.ToArray().ShouldBe(owned.Value.ToArray(), $"{key} at {replica}");
+            (replicated.Status, replicated.Version).ShouldBe((owned.Status, owned.Version), $"{key} at {replica}");
+            replicated.Value.ToArray().ShouldBe(owned.Value.ToArray(), $"{key} at {replica}");
             found += owned.Status is PeerStatus.Found ? 1 : 0;
         }
 

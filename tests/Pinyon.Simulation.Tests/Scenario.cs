@@ -9,7 +9,7 @@ internal sealed record Scenario(string Name)
     public int Nodes { get; init; } = 3;
 
     /// <summary>The number of nodes that start as lite members, with a weight of 0.</summary>
-    public int Guests { get; init; }
+    public int LiteMembers { get; init; }
 
     public int Clients { get; init; } = 6;
 
@@ -22,13 +22,13 @@ internal sealed record Scenario(string Name)
     /// The number of rounds, each of which restarts the clients and faults. Half of a round's keys are those of the
     /// previous round.
     /// </summary>
-    public int Spells { get; init; } = 1;
+    public int Rounds { get; init; } = 1;
 
     /// <summary>The minimum time between the starts of two rounds.</summary>
-    public TimeSpan SpellTime { get; init; }
+    public TimeSpan RoundDuration { get; init; }
 
     /// <summary>The share of sets whose values are too large for a peer connection, 0 to 1.</summary>
-    public double LongShare { get; init; }
+    public double LargeValueShare { get; init; }
 
     /// <summary>The minimum share of gets among the requests, 0 to 1.</summary>
     public double MoreGets { get; init; }
@@ -37,10 +37,10 @@ internal sealed record Scenario(string Name)
     public Updates Updates { get; init; }
 
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
-    public TimeSpan SlowestMessage { get; init; } = TimeSpan.FromMilliseconds(20);
+    public TimeSpan MaxMessageDelay { get; init; } = TimeSpan.FromMilliseconds(20);
 
     /// <summary>The longest pause of a client between two requests.</summary>
-    public TimeSpan LongestPause { get; init; } = TimeSpan.FromMilliseconds(50);
+    public TimeSpan MaxPause { get; init; } = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The largest error of a node's wall clock, in either direction.</summary>
     public TimeSpan ClockError { get; init; }
@@ -48,7 +48,7 @@ internal sealed record Scenario(string Name)
     public IReadOnlyList<Fault> Faults { get; init; } = [];
 
     /// <summary>The max time for which a node is frozen or a link is cut.</summary>
-    public TimeSpan LongestFault { get; init; } = TimeSpan.FromSeconds(4);
+    public TimeSpan MaxFaultDuration { get; init; } = TimeSpan.FromSeconds(4);
 
     /// <summary>The share of restarts among the changes of a list, 0 to 1.</summary>
     public double RestartShare { get; init; } = 0.25;
@@ -60,10 +60,10 @@ internal sealed record Scenario(string Name)
     public bool MayFail { get; init; } = true;
 
     /// <summary>The max time until a membership change reaches each node.</summary>
-    public TimeSpan SlowestNews { get; init; } = TimeSpan.FromMilliseconds(200);
+    public TimeSpan MaxViewChangeDelay { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>How long old near-cache entries may still be read after all members agree on a change.</summary>
-    public TimeSpan CopiesOutlive { get; init; }
+    public TimeSpan NearCacheStaleWindow { get; init; }
 
     /// <summary>Changes to the default options of the nodes.</summary>
     public Action<PinyonNodeOptions> Configure { get; init; } = _ => { };

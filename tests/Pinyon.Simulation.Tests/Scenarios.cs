@@ -7,7 +7,7 @@ internal static class Scenarios
 
     public static IReadOnlyList<Scenario> All { get; } = [
         Calm,
-        Calm with { Name = "slow messages", SlowestMessage = TimeSpan.FromSeconds(2.5), Operations = 15 },
+        Calm with { Name = "slow messages", MaxMessageDelay = TimeSpan.FromSeconds(2.5), Operations = 15 },
         Calm with { Name = "wrong clocks", ClockError = TimeSpan.FromSeconds(30) },
         Calm with { Name = "frozen node", Faults = [Faults.FreezeANodeAsync] },
         Calm with { Name = "cut link", Faults = [Faults.CutALinkAsync] },
@@ -15,7 +15,7 @@ internal static class Scenarios
         {
             Name = "everything",
             ClockError = TimeSpan.FromSeconds(30),
-            SlowestMessage = TimeSpan.FromMilliseconds(500),
+            MaxMessageDelay = TimeSpan.FromMilliseconds(500),
             Faults = [Faults.FreezeANodeAsync, Faults.CutALinkAsync, Faults.CutALinkAsync],
         },
     ];

@@ -43,12 +43,12 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
 
     /// <summary>Waits until all threads have exited or the timeout has passed.</summary>
     /// <returns>Whether all threads have exited.</returns>
-    public bool Wait(TimeSpan longest)
+    public bool Wait(TimeSpan timeout)
     {
         long began = TimeProvider.System.GetTimestamp();
         return _threads.All(thread =>
         {
-            TimeSpan left = longest - TimeProvider.System.GetElapsedTime(began);
+            TimeSpan left = timeout - TimeProvider.System.GetElapsedTime(began);
             return thread.Join(left > TimeSpan.Zero ? left : TimeSpan.Zero);
         });
     }
@@ -67,7 +67,7 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
         {
             try
             {
-                SimulatedLife life = Simulation.Live(Worlds.Of(seed), seed);
+                SimulationResult life = Simulation.Execute(Worlds.Of(seed), seed);
                 ulong trace = life.Trace();
                 lock (_lock)
                 {

@@ -21,7 +21,7 @@ internal static class SeedsCommand
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The interval between progress lines when the output is not a terminal.</summary>
-    private static readonly TimeSpan LongStep = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan NonTerminalStep = TimeSpan.FromSeconds(10);
 
     /// <returns>The exit code.</returns>
     public static int Run(string[] options)
@@ -72,7 +72,7 @@ internal static class SeedsCommand
         bool isOver = false;
         while (!isOver)
         {
-            isOver = seeds.Wait(isTerminal ? Step : LongStep);
+            isOver = seeds.Wait(isTerminal ? Step : NonTerminalStep);
             foreach (SimulationException failure in seeds.Failures.Skip(shown))
             {
                 Console.WriteLine($"{(isTerminal ? "\r\e[K" : "")}{failure.Message}\n");

@@ -15,30 +15,30 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private const double WaitsForFrozen = 0.2;
 
     /// <summary>The size range of a large value. The limit of a peer connection is 64 KB.</summary>
-    private const int LeastLong = 60 << 10, MostLong = 150 << 10;
+    private const int MinLargeValueBytes = 60 << 10, MaxLargeValueBytes = 150 << 10;
 
-    private double _longShare;
+    private double _largeValueShare;
 
-    private SimulatedNode? _asked;
+    private SimulatedNode? _target;
 
-    private long _askedAt;
+    private long _sentAt;
 
     private bool _mayFail;
 
     /// <summary>Whether the response is lost because the target process has stopped since the request.</summary>
-    private bool IsAnswerLost => _asked is { Process.IsStopped: true };
+    private bool IsAnswerLost => _target is { Process.IsStopped: true };
 
     /// <summary>
     /// Whether the target node was frozen during the request. The failover guarantee does not cover that case.
     /// </summary>
-    private bool WasFrozen => _asked is { Time: var time } && (time.IsFrozen || time.ThawedAt > _askedAt);
+    private bool WasFrozen => _target is { Time: var time } && (time.IsFrozen || time.ThawedAt > _sentAt);
 
     public async Task RunAsync(Scenario scenario)
     {
-        _longShare = scenario.LongShare;
+        _largeValueShare = scenario.LargeValueShare;
         for (int i = 0; i < scenario.Operations; i++)
         {
-            await world.PauseAsync(scenario.LongestPause);
+            await world.PauseAsync(scenario.MaxPause);
             SimulatedNode node = world.AnyNode();
             if (node.Time.IsFrozen && world.Random.NextDouble() > WaitsForFrozen)
             {
@@ -50,20 +50,20 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
             string key = keys[world.Random.Next(keys.Count)];
             bool isGet = world.Random.NextDouble() < scenario.MoreGets;
             bool isUpdate = scenario.Updates is not Updates.None && world.Random.NextDouble() < UpdateShare;
-            await (scenario.Factories is not null ? new HybridRequest(this, world, history, node, key).AskAsync(isGet)
+            await (scenario.Factories is not null ? new HybridRequest(this, world, history, node, key).SendAsync(isGet)
                 : isGet ? GetAsync(node, key)
-                : isUpdate ? new UpdateRequest(this, world, history, node, key).AskAsync(scenario.Updates)
-                : AskAsync(node, key));
+                : isUpdate ? new UpdateRequest(this, world, history, node, key).SendAsync(scenario.Updates)
+                : SendAsync(node, key));
         }
     }
 
-    private Task AskAsync(SimulatedNode node, string key) => world.Random.NextDouble() switch
+    private Task SendAsync(SimulatedNode node, string key) => world.Random.NextDouble() switch
     {
         < 0.50 => GetAsync(node, key),
         < 0.60 => GetManyAsync(node),
         < 0.80 => SetAsync(node, key),
         < 0.85 => SetManyAsync(node),
-        < 0.90 when world.HasOrigin => LookAsync(node, key),
+        < 0.90 when world.HasOrigin => GetIfPresentAsync(node, key),
         < 0.92 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.ClearAsync()),
         < 0.94 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByTagAsync(Tag)),
         _ => DeleteAsync(node, key),
@@ -71,9 +71,9 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private Task GetAsync(SimulatedNode node, string key) => world.HasOrigin
         ? ReadAsync(node, key, async () => Loaded(await node.Group.GetAsync(key)))
-        : LookAsync(node, key);
+        : GetIfPresentAsync(node, key);
 
-    private Task LookAsync(SimulatedNode node, string key) =>
+    private Task GetIfPresentAsync(SimulatedNode node, string key) =>
         ReadAsync(node, key, () => node.Group.GetIfPresentAsync(key));
 
     private async Task ReadAsync(SimulatedNode node, string key, Func<ValueTask<CacheEntry?>> read)
@@ -102,7 +102,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private Task SetAsync(SimulatedNode node, string key)
     {
         long value = world.NextValue();
-        CacheValue bytes = Bytes(value, isLong: _longShare > 0 && world.Random.NextDouble() < _longShare);
+        CacheValue bytes = Bytes(value, isLarge: _largeValueShare > 0 && world.Random.NextDouble() < _largeValueShare);
         return WriteAsync(key, Begin(node, OperationKind.Set, value), () => node.Group.SetAsync(key, bytes));
     }
 
@@ -159,8 +159,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     public Operation Begin(SimulatedNode node, OperationKind kind, long? value = null)
     {
-        _asked = node;
-        _askedAt = node.Time.GetTimestamp();
+        _target = node;
+        _sentAt = node.Time.GetTimestamp();
         _mayFail = world.Scenario.MayFail || node.IsStarting;
         Moment now = history.Now();
         return new Operation
@@ -201,9 +201,9 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         ?? throw new InvalidOperationException("A get ended without an error and without a value to load.");
 
     /// <summary>Encodes a value as digits. A large value is padded with leading spaces.</summary>
-    private CacheValue Bytes(long value, bool isLong = false)
+    private CacheValue Bytes(long value, bool isLarge = false)
     {
-        int length = isLong ? world.Random.Next(LeastLong, MostLong) : 0;
+        int length = isLarge ? world.Random.Next(MinLargeValueBytes, MaxLargeValueBytes) : 0;
         string digits = value.ToString();
         var bytes = new byte[Math.Max(length, digits.Length)];
         bytes.AsSpan().Fill((byte)' ');

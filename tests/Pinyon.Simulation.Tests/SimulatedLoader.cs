@@ -53,7 +53,7 @@ internal sealed class SimulatedLoader(
             ? throw new InvalidOperationException("The origin is down.")
             : LoadResult.Found(Encoding.ASCII.GetBytes(load.Value!.Value.ToString())) with
             {
-                TimeToLive = origin.LongestLife is { } longest
+                TimeToLive = origin.MaxTimeToLive is { } longest
                     ? world.UpTo(longest) + TimeSpan.FromMilliseconds(1)
                     : null,
                 Tags = [SimulatedClient.Tag],

@@ -18,7 +18,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     /// <summary>
     /// A description of how the node forwarded a request or sent one without a deadline, or null if it did neither.
     /// </summary>
-    public string? Offence { get; private set; }
+    public string? Violation { get; private set; }
 
     /// <summary>The request handler of the node.</summary>
     public IPeerHandler? Handler { get; set; }
@@ -63,8 +63,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private void Check(PeerOperation operation, TimeSpan timeout)
     {
-        if (operation.IsForOwner() && Answering.Value == this) Offence = $"The node forwarded a member's {operation}.";
-        if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Offence = $"A {operation} had no deadline.";
+        if (operation.IsForOwner() && Answering.Value == this) Violation = $"The node forwarded a member's {operation}.";
+        if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Violation = $"A {operation} had no deadline.";
     }
 
     private sealed class Observer(SimulatedProcess process, IPeerObserver? link) : IPeerObserver

@@ -11,18 +11,18 @@ internal static class Simulation
     /// <summary>Runs all clients to their end and checks their history against the scenario's rules.</summary>
     /// <returns>The history of all keys.</returns>
     /// <exception cref="SimulationException">A rule is broken, or an operation failed that must not.</exception>
-    public static IReadOnlyList<Operation> Run(Scenario scenario, int seed) => Live(scenario, seed).History;
+    public static IReadOnlyList<Operation> Run(Scenario scenario, int seed) => Execute(scenario, seed).History;
 
     /// <inheritdoc cref="Run"/>
     /// <returns>The history, the events and the duration of the run.</returns>
-    public static SimulatedLife Live(Scenario scenario, int seed)
+    public static SimulationResult Execute(Scenario scenario, int seed)
     {
         var time = new ManualTimeProvider();
         var history = new HistoryRecorder(time);
         var events = new EventLog(time);
         try
         {
-            VirtualTimeContext.Run(time, Limit, () => LiveAsync(scenario, time, seed, history, events));
+            VirtualTimeContext.Run(time, Limit, () => ExecuteAsync(scenario, time, seed, history, events));
             history.Check(scenario.Consistency);
             history.Visit(scenario.Rule);
         }
@@ -31,19 +31,19 @@ internal static class Simulation
             throw new SimulationException(scenario, seed, events, fault);
         }
 
-        return new SimulatedLife([.. history.Operations], events, time.Elapsed);
+        return new SimulationResult([.. history.Operations], events, time.Elapsed);
     }
 
-    private static async Task LiveAsync(
+    private static async Task ExecuteAsync(
         Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
     {
         await using var world = new World(scenario, time, seed, history, events);
         await world.BeginAsync();
-        for (int spell = 0; spell < scenario.Spells; spell++)
+        for (int round = 0; round < scenario.Rounds; round++)
         {
             // Delays are rounded down to whole milliseconds.
-            TimeSpan end = time.Elapsed + scenario.SpellTime + TimeSpan.FromMilliseconds(1);
-            string[] keys = [.. world.Keys.Skip(spell * scenario.Keys / 2).Take(scenario.Keys)];
+            TimeSpan end = time.Elapsed + scenario.RoundDuration + TimeSpan.FromMilliseconds(1);
+            string[] keys = [.. world.Keys.Skip(round * scenario.Keys / 2).Take(scenario.Keys)];
             IEnumerable<Task> clients = Enumerable.Range(1, scenario.Clients)
                 .Select(i => new SimulatedClient($"client {i}", world, history, keys).RunAsync(scenario));
             await Task.WhenAll([.. clients, .. scenario.Faults.Select(fault => fault(world))]);

@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests;
 internal sealed class SimulationException : Exception
 {
     /// <summary>The max number of events in a message. The message shows the last ones before the violation.</summary>
-    private const int MostEvents = 16;
+    private const int MaxEvents = 16;
 
     /// <summary>Creates the exception for a failed run.</summary>
     /// <param name="scenario">The scenario.</param>
@@ -17,7 +17,7 @@ internal sealed class SimulationException : Exception
         : base(
             $"""
             Seed {seed} of '{scenario.Name}': {fault.Message}
-            {string.Join('\n', events.Until(EndOf(fault)).TakeLast(MostEvents))}
+            {string.Join('\n', events.Until(EndOf(fault)).TakeLast(MaxEvents))}
             Again: {Again(scenario, seed)}
             """,
             fault) => Seed = seed;
@@ -27,7 +27,7 @@ internal sealed class SimulationException : Exception
     private static TimeSpan EndOf(Exception fault) =>
         fault is HistoryException broken ? broken.Window.Max(operation => operation.End.Time) : TimeSpan.MaxValue;
 
-    private static string Again(Scenario scenario, int seed) => scenario.Spells > 1
+    private static string Again(Scenario scenario, int seed) => scenario.Rounds > 1
         ? $"dotnet run -c Release --project tests/Pinyon.Simulation.Tests -- seeds 1 --from {seed}"
         : $"PINYON_SEED={seed} dotnet test tests/Pinyon.Simulation.Tests -c Release "
             + $"--filter \"DisplayName~{scenario.Name}\"";

@@ -11,14 +11,14 @@ public sealed class StaleNodeTests(ITestOutputHelper output)
         {
             if (options.Name != "node2") return;
             options.Transport = new StaleTransport(
-                options.Transport, options.TimeProvider, copiesLive: TimeSpan.FromMilliseconds(50));
+                options.Transport, options.TimeProvider, cacheDuration: TimeSpan.FromMilliseconds(50));
         },
     };
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Node_WithCopiesThatNobodyRevokes_IsCaughtAndItsGetIsShown(bool isRegister)
+    public void Node_WhoseNearCacheIsNeverInvalidated_IsDetectedAndTheStaleGetIsShown(bool isRegister)
     {
         Scenario scenario = Stale with { Consistency = new Consistency(isRegister, MayLose: true) };
 

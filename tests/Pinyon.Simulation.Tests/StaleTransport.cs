@@ -5,16 +5,16 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>A deliberate bug: caches the replies to gets for a while and never invalidates them.</summary>
 /// <param name="inner">The real transport.</param>
 /// <param name="time">The clock for expiration.</param>
-/// <param name="copiesLive">How long a reply is cached.</param>
-internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, TimeSpan copiesLive) : IPeerTransport
+/// <param name="cacheDuration">How long a reply is cached.</param>
+internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, TimeSpan cacheDuration) : IPeerTransport
 {
     /// <inheritdoc/>
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
-        new StalePeer(inner.Connect(member, observer), time, copiesLive);
+        new StalePeer(inner.Connect(member, observer), time, cacheDuration);
 
-    private sealed class StalePeer(IPeer inner, TimeProvider time, TimeSpan copiesLive) : IPeer
+    private sealed class StalePeer(IPeer inner, TimeProvider time, TimeSpan cacheDuration) : IPeer
     {
-        private readonly Dictionary<CacheKey, (PeerReply Reply, long Taken)> _copies = [];
+        private readonly Dictionary<CacheKey, (PeerReply Reply, long Taken)> _cachedReplies = [];
 
         public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -25,13 +25,13 @@ internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, Ti
             }
 
             CacheKey key = request.Items[0].Key;
-            if (!_copies.TryGetValue(key, out var copy) || time.GetElapsedTime(copy.Taken) > copiesLive)
+            if (!_cachedReplies.TryGetValue(key, out var cached) || time.GetElapsedTime(cached.Taken) > cacheDuration)
             {
-                copy = (await inner.SendAsync(request, timeout, cancellationToken), time.GetTimestamp());
-                _copies[key] = copy;
+                cached = (await inner.SendAsync(request, timeout, cancellationToken), time.GetTimestamp());
+                _cachedReplies[key] = cached;
             }
 
-            return copy.Reply;
+            return cached.Reply;
         }
     }
 }

@@ -8,14 +8,14 @@ internal sealed class UpdateRequest(
     SimulatedClient client, World world, HistoryRecorder history, SimulatedNode node, string key)
 {
     // Deltas are large and random so that no two sums in a history are equal: a value identifies all of its increments.
-    private const long LeastDelta = 1L << 30;
-    private const long MostDelta = 1L << 50;
+    private const long MinDelta = 1L << 30;
+    private const long MaxDelta = 1L << 50;
 
-    private const int LongestLife = 400;
+    private const int MaxTimeToLive = 400;
 
     private CacheGroup Group => node.Group;
 
-    public Task AskAsync(Updates updates) => (updates, world.Random.NextDouble()) switch
+    public Task SendAsync(Updates updates) => (updates, world.Random.NextDouble()) switch
     {
         (Updates.Expiring, < 0.6) => ExpireAsync(),
         (_, < 0.2) => GetAndSetAsync(),
@@ -27,16 +27,16 @@ internal sealed class UpdateRequest(
 
     private Task IncrementAsync()
     {
-        long delta = world.Random.NextInt64(LeastDelta, MostDelta);
+        long delta = world.Random.NextInt64(MinDelta, MaxDelta);
         Operation add = client.Begin(node, OperationKind.Increment) with { Argument = delta };
-        return AskAsync(add, async () => add with { Value = await Group.IncrementAsync(key, delta) });
+        return SendAsync(add, async () => add with { Value = await Group.IncrementAsync(key, delta) });
     }
 
     private Task AppendAsync()
     {
         long digits = world.NextValue();
         Operation append = client.Begin(node, OperationKind.Append) with { Argument = digits };
-        return AskAsync(append, async () =>
+        return SendAsync(append, async () =>
             append with { Length = (int)await Group.AppendAsync(key, Bytes(digits)) });
     }
 
@@ -44,31 +44,31 @@ internal sealed class UpdateRequest(
     {
         long value = world.NextValue();
         Operation swap = client.Begin(node, OperationKind.GetAndSet, value);
-        return AskAsync(swap, async () =>
+        return SendAsync(swap, async () =>
             swap with { Before = ValueOf(await Group.GetAndSetAsync(key, Bytes(value))) });
     }
 
     private Task GetAndRemoveAsync()
     {
         Operation take = client.Begin(node, OperationKind.GetAndRemove);
-        return AskAsync(take, async () => take with { Before = ValueOf(await Group.GetAndRemoveAsync(key)) });
+        return SendAsync(take, async () => take with { Before = ValueOf(await Group.GetAndRemoveAsync(key)) });
     }
 
     private Task ExpireAsync()
     {
-        long life = world.Random.Next(1, LongestLife);
+        long life = world.Random.Next(1, MaxTimeToLive);
         Operation expire = client.Begin(node, OperationKind.Expire) with { Argument = life };
-        return AskAsync(expire, async () =>
+        return SendAsync(expire, async () =>
             await Group.ExpireAsync(key, TimeSpan.FromMilliseconds(life))
                 ? expire
                 : expire with { Outcome = OperationOutcome.Failed });
     }
 
-    private async Task AskAsync(Operation update, Func<Task<Operation>> ask)
+    private async Task SendAsync(Operation update, Func<Task<Operation>> send)
     {
         try
         {
-            Operation answered = await ask();
+            Operation answered = await send();
             history.Add(key, answered with { End = history.Now() });
         }
         catch (CacheException error)

@@ -12,7 +12,7 @@ public sealed class UpdatesTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Keys_ThatAreCountedIn_AreLinearizable(string name) => Run(With(name, Updates.Counting));
+    public void Keys_ThatAreIncremented_AreLinearizable(string name) => Run(With(name, Updates.Counting));
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
@@ -31,7 +31,7 @@ public sealed class UpdatesTests(ITestOutputHelper output)
         Simulation.Run(everything, seed).ShouldBe(Simulation.Run(everything, seed));
     }
 
-    private static Scenario With(string name, Updates updates) => Kinds.Updating(Scenarios.Named(name), updates);
+    private static Scenario With(string name, Updates updates) => ScenarioKinds.Updating(Scenarios.Named(name), updates);
 
     private void Run(Scenario scenario)
     {

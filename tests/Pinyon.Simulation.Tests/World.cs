@@ -13,17 +13,17 @@ internal sealed class World : IAsyncDisposable
     /// The max message delay with peer connections. A ping over a new connection takes six messages. With longer delays
     /// the ping would miss its one-second timeout, and every member would be considered lost.
     /// </summary>
-    private static readonly TimeSpan SlowestLane = TimeSpan.FromMilliseconds(150);
+    private static readonly TimeSpan MaxConnectionDelay = TimeSpan.FromMilliseconds(150);
 
     /// <summary>The time after which a node that finds no other members starts alone.</summary>
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan JoinStep = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
     /// The time after which no client waits for a stopped process, so that its timers can be stopped.
     /// </summary>
-    private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StoppedProcessLifetime = TimeSpan.FromSeconds(10);
 
     private readonly ManualTimeProvider _time;
     private readonly HistoryRecorder _history;
@@ -37,27 +37,27 @@ internal sealed class World : IAsyncDisposable
     public World(Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
     {
         Random = new Random(seed);
-        HasLanes = seed % 2 != 0;
+        UsesConnections = seed % 2 != 0;
         Events = events;
-        Keys = [.. Enumerable.Range(1, scenario.Keys * (scenario.Spells + 1) / 2).Select(i => $"hot-{i}")];
+        Keys = [.. Enumerable.Range(1, scenario.Keys * (scenario.Rounds + 1) / 2).Select(i => $"hot-{i}")];
         Scenario = scenario;
         HasOrigin = scenario.Origin is not null;
         HasOneVersion = scenario.HasOneVersion;
         _time = time;
         _history = history;
-        TimeSpan slowest = scenario.SlowestMessage;
-        _network = HasLanes
-            ? new SimulatedNetwork(time, () => UpTo(slowest < SlowestLane ? slowest : SlowestLane))
+        TimeSpan slowest = scenario.MaxMessageDelay;
+        _network = UsesConnections
+            ? new SimulatedNetwork(time, () => UpTo(slowest < MaxConnectionDelay ? slowest : MaxConnectionDelay))
             : new InProcessTransport(time) { Latency = () => UpTo(slowest) };
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
-                new Member($"node{i}", $"node{i}:7946", weight: i > scenario.Guests ? 1 : 0)
+                new Member($"node{i}", $"node{i}:7946", weight: i > scenario.LiteMembers ? 1 : 0)
                 {
                     RunId = scenario.Gossips ? (ulong)i : 0,
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
-        Watch = new WorldWatch(this, _nodes, history, time);
+        Watch = new WorldMonitor(this, _nodes, history, time);
         Changes = new MemberChanges(this, history);
     }
 
@@ -66,7 +66,7 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The latest process at each node index. A process may have stopped.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
-    public WorldWatch Watch { get; }
+    public WorldMonitor Watch { get; }
 
     public MemberChanges Changes { get; }
 
@@ -77,7 +77,7 @@ internal sealed class World : IAsyncDisposable
     /// Whether nodes use the real protocols. If false, each message is delivered independently and may overtake any
     /// other.
     /// </summary>
-    public bool HasLanes { get; }
+    public bool UsesConnections { get; }
 
     /// <summary>The faults and member losses so far.</summary>
     public EventLog Events { get; }
@@ -85,8 +85,8 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The keys of all rounds.</summary>
     public IReadOnlyList<string> Keys { get; }
 
-    /// <inheritdoc cref="Scenario.LongestFault"/>
-    public TimeSpan LongestFault => Scenario.LongestFault;
+    /// <inheritdoc cref="Scenario.MaxFaultDuration"/>
+    public TimeSpan MaxFaultDuration => Scenario.MaxFaultDuration;
 
     /// <summary>Whether groups have a loader.</summary>
     public bool HasOrigin { get; }
@@ -117,7 +117,7 @@ internal sealed class World : IAsyncDisposable
         : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.ProbeAsync())));
 
     /// <summary>Waits for a random time up to a maximum.</summary>
-    public Task PauseAsync(TimeSpan longest) => Task.Delay(UpTo(longest), _time);
+    public Task PauseAsync(TimeSpan max) => Task.Delay(UpTo(max), _time);
 
     /// <summary>Advances the time.</summary>
     public Task PassAsync(TimeSpan span) => Task.Delay(span, _time);
@@ -158,7 +158,7 @@ internal sealed class World : IAsyncDisposable
         node.Process.Stop();
         _network.StopMember(node.Member);
         _stopped.Add(node);
-        _time.CreateTimer(_ => node.Time.Freeze(), state: null, LongestEnd, Timeout.InfiniteTimeSpan);
+        _time.CreateTimer(_ => node.Time.Freeze(), state: null, StoppedProcessLifetime, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Starts a process that replaces a stopped one.</summary>
@@ -174,7 +174,7 @@ internal sealed class World : IAsyncDisposable
     /// <summary>Throws if a node has broken a rule of requests between members.</summary>
     public void CheckRequests()
     {
-        foreach (SimulatedNode node in _nodes.Concat(_stopped)) node.Process.Offence.ShouldBeNull(node.Member.Name);
+        foreach (SimulatedNode node in _nodes.Concat(_stopped)) node.Process.Violation.ShouldBeNull(node.Member.Name);
     }
 
     public void Visit(Action<SimulatedNode> visitor) => Array.ForEach(_nodes, visitor.Invoke);
@@ -237,7 +237,7 @@ internal sealed class World : IAsyncDisposable
     private async Task JoinAsync(SimulatedNode node)
     {
         node.IsStarting = true;
-        for (TimeSpan waited = default; waited < LongestJoin && Scenario.Gossips; waited += JoinStep)
+        for (TimeSpan waited = default; waited < JoinTimeout && Scenario.Gossips; waited += JoinStep)
         {
             if (node.Source.Current.Members.Length > 1) break;
             await PassAsync(JoinStep);
@@ -256,5 +256,5 @@ internal sealed class World : IAsyncDisposable
     }
 
     /// <summary>A random time up to a maximum.</summary>
-    public TimeSpan UpTo(TimeSpan longest) => longest * Random.NextDouble();
+    public TimeSpan UpTo(TimeSpan max) => max * Random.NextDouble();
 }

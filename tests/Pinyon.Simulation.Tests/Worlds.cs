@@ -14,42 +14,42 @@ internal static class Worlds
     /// <summary>From this seed on, members change while others are lost, in every round.</summary>
     public const int FirstStorm = 2_000_000;
 
-    private const int Spells = 6;
+    private const int Rounds = 6;
 
     private static readonly Origin Origin = new()
     {
         Throws = 0.1,
         Hangs = 0.05,
-        LongestLife = TimeSpan.FromMilliseconds(400),
+        MaxTimeToLive = TimeSpan.FromMilliseconds(400),
     };
 
     private static readonly (string Name, Func<Scenario, Scenario> Make)[] All =
     [
         ("registers", static basis => basis),
-        ("copies", Kinds.Copies),
-        ("replicas", Kinds.Replicas),
-        ("counters", static basis => Kinds.Updating(basis, Updates.Counting)),
-        ("appended values", static basis => Kinds.Updating(basis, Updates.Appending)),
-        ("expiring values", static basis => Kinds.Updating(basis, Updates.Expiring)),
-        ("loaders", static basis => Kinds.Loading(basis, Origin)),
-        ("loaders of many", static basis => Kinds.Loading(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
-        ("members", static basis => Kinds.Changing(basis, 1, replicas: 0)),
-        ("members and copies", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 0)),
-        ("members and loaders", static basis => Kinds.ChangingWithLoaders(basis, 1, replicas: 0)),
-        ("members and replicas", static basis => Kinds.Changing(basis, 1, replicas: 1)),
-        ("members, replicas and copies", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 1)),
-        ("gossip", Kinds.Gossiping),
-        ("members, replicas and loaders", static basis => Kinds.ChangingWithLoaders(basis, 1, replicas: 1)),
-        ("gossip and a rolling upgrade", Kinds.Upgrading),
-        ("gossip and two kills at once", Kinds.Killing),
-        ("gossip and a kill during a join", Kinds.KillingDuringJoins),
-        ("gossip and long splits", Kinds.Splitting),
-        ("members and counters", static basis => Kinds.Changing(Kinds.Updating(basis, Updates.Counting), 1, 1)),
-        ("members and a guest", static basis => Kinds.ChangingWithCopies(basis, 1, replicas: 0) with { Guests = 1 }),
-        ("a frozen member", static basis => Kinds.Freezing(basis, replicas: 0)),
-        ("a frozen member with replicas", static basis => Kinds.Freezing(basis, replicas: 1)),
-        ("loads and a lost owner", Kinds.LoadingDuringLosses),
-        ("counters and a kill", Kinds.CountingDuringKills),
+        ("copies", ScenarioKinds.NearCaching),
+        ("replicas", ScenarioKinds.Replicas),
+        ("counters", static basis => ScenarioKinds.Updating(basis, Updates.Counting)),
+        ("appended values", static basis => ScenarioKinds.Updating(basis, Updates.Appending)),
+        ("expiring values", static basis => ScenarioKinds.Updating(basis, Updates.Expiring)),
+        ("loaders", static basis => ScenarioKinds.Loading(basis, Origin)),
+        ("loaders of many", static basis => ScenarioKinds.Loading(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
+        ("members", static basis => ScenarioKinds.Changing(basis, 1, replicas: 0)),
+        ("members and copies", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0)),
+        ("members and loaders", static basis => ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0)),
+        ("members and replicas", static basis => ScenarioKinds.Changing(basis, 1, replicas: 1)),
+        ("members, replicas and copies", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 1)),
+        ("gossip", ScenarioKinds.Gossiping),
+        ("members, replicas and loaders", static basis => ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1)),
+        ("gossip and a rolling upgrade", ScenarioKinds.Upgrading),
+        ("gossip and two kills at once", ScenarioKinds.Killing),
+        ("gossip and a kill during a join", ScenarioKinds.KillingDuringJoins),
+        ("gossip and long splits", ScenarioKinds.Partitioning),
+        ("members and counters", static basis => ScenarioKinds.Changing(ScenarioKinds.Updating(basis, Updates.Counting), 1, 1)),
+        ("members and a guest", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
+        ("a frozen member", static basis => ScenarioKinds.Freezing(basis, replicas: 0)),
+        ("a frozen member with replicas", static basis => ScenarioKinds.Freezing(basis, replicas: 1)),
+        ("loads and a lost owner", ScenarioKinds.LoadingDuringLosses),
+        ("counters and a kill", ScenarioKinds.CountingDuringKills),
     ];
 
     private static readonly Origin Factories = new()
@@ -57,24 +57,24 @@ internal static class Worlds
         Throws = 0.1,
         Hangs = 0.02,
         Hanging = TimeSpan.FromSeconds(12), // longer than a load lease
-        LongestLife = TimeSpan.FromSeconds(20),
+        MaxTimeToLive = TimeSpan.FromSeconds(20),
     };
 
     private static readonly (string Name, Func<Scenario, Scenario> Make)[] Hybrid =
     [
-        ("hybrid", static basis => Kinds.Hybrid(basis, Factories)),
-        ("hybrid with replicas", static basis => Kinds.Hybrid(Kinds.Replicas(basis), Factories)),
-        ("hybrid with members", static basis => Kinds.Hybrid(Kinds.ChangingWithCopies(basis, 1, 0), Factories)),
-        ("hybrid with both", static basis => Kinds.Hybrid(Kinds.ChangingWithCopies(basis, 1, 1), Factories)),
+        ("hybrid", static basis => ScenarioKinds.Hybrid(basis, Factories)),
+        ("hybrid with replicas", static basis => ScenarioKinds.Hybrid(ScenarioKinds.Replicas(basis), Factories)),
+        ("hybrid with members", static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 0), Factories)),
+        ("hybrid with both", static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 1), Factories)),
     ];
 
     private static readonly (string Name, Func<Scenario, Scenario> Make)[] Storms =
     [
-        ("storm", static basis => Kinds.Storm(Kinds.Changing(basis, 1, replicas: 0))),
-        ("storm with replicas", static basis => Kinds.Storm(Kinds.Changing(basis, 1, replicas: 1))),
-        ("storm with loaders", static basis => Kinds.Storm(Kinds.ChangingWithLoaders(basis, 1, replicas: 0))),
-        ("storm with both", static basis => Kinds.Storm(Kinds.ChangingWithLoaders(basis, 1, replicas: 1))),
-        ("storm with gossip", static basis => Kinds.Storm(Kinds.Gossiping(basis))),
+        ("storm", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 0))),
+        ("storm with replicas", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 1))),
+        ("storm with loaders", static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0))),
+        ("storm with both", static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1))),
+        ("storm with gossip", static basis => ScenarioKinds.Storm(ScenarioKinds.Gossiping(basis))),
     ];
 
     /// <summary>The names of the kinds.</summary>
@@ -92,13 +92,13 @@ internal static class Worlds
         var random = new Random(seed);
         var basis = new Scenario(name)
         {
-            Spells = Spells,
-            SpellTime = TimeSpan.FromSeconds(10),
+            Rounds = Rounds,
+            RoundDuration = TimeSpan.FromSeconds(10),
             Operations = 15,
-            LongestPause = TimeSpan.FromMilliseconds(random.Next(20, 200)),
-            SlowestMessage = TimeSpan.FromMilliseconds(random.Next(2) == 0 ? 20 : random.Next(1, 500)),
+            MaxPause = TimeSpan.FromMilliseconds(random.Next(20, 200)),
+            MaxMessageDelay = TimeSpan.FromMilliseconds(random.Next(2) == 0 ? 20 : random.Next(1, 500)),
             ClockError = TimeSpan.FromSeconds(random.Next(2) * 30),
-            LongShare = 0.05,
+            LargeValueShare = 0.05,
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
         };
         return make(basis) with { Name = name };

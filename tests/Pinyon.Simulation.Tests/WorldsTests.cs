@@ -10,7 +10,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     private static readonly int Storms = Tier.Size(usual: 10, full: 100);
 
     [Fact]
-    public void Worlds_OfManySeeds_KeepTheirPromises()
+    public void Worlds_OfManySeeds_SatisfyTheGuarantees()
     {
         int[] seeds = Seeds.Given is { } given
             ? [.. given]
@@ -29,16 +29,16 @@ public sealed class WorldsTests(ITestOutputHelper output)
     // a new node served as fallback with a clock that was behind
     [InlineData(20_740, "gossip and a kill during a join")]
     [InlineData(21_557, "expiring values")] // a fallback returned a value that had expired at its owner
-    public void Seed_ThatHasFailedBefore_KeepsItsPromises(int seed, string kind) =>
+    public void Seed_ThatHasFailedBefore_SatisfiesTheGuarantees(int seed, string kind) =>
         Simulation.Run(Worlds.Of(seed, kind), seed);
 
     [Fact]
     [Trait("Tier", "full")]
-    public void World_OfEachKind_HasAMinuteAndEnoughOperationsAndFaults()
+    public void World_OfEachKind_LastsAMinuteWithEnoughOperationsAndFaults()
     {
         foreach (int seed in Enumerable.Range(0, 2 * Worlds.Names.Count()))
         {
-            SimulatedLife life = Simulation.Live(Worlds.Of(seed), seed);
+            SimulationResult life = Simulation.Execute(Worlds.Of(seed), seed);
 
             life.Time.ShouldBeGreaterThanOrEqualTo(TimeSpan.FromMinutes(1), $"seed {seed}");
             life.Requests.ShouldBeGreaterThanOrEqualTo(500, $"seed {seed}");

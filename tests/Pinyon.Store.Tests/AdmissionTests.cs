@@ -25,7 +25,7 @@ public sealed class AdmissionTests
 
     [Theory]
     [MemberData(nameof(Stores))]
-    public void Write_AnySizeInAnyState_IsThereOrWasRefusedForNothing(
+    public void Write_AnySizeInAnyState_IsReadableOrRejectedWithoutEvictions(
         EvictionPolicyKind policy, int kilobytes, int shards, long maxEntries, int seed)
     {
         var random = new Random(seed);
@@ -40,7 +40,7 @@ public sealed class AdmissionTests
             for (int i = 0; i < 15; i++)
             {
                 string where = $"{policy}, {kilobytes} KB, {shards} shards, seed {seed}, phase {phase}, write {i}";
-                HoldOrLetGo(store, pins, random, now);
+                PinOrUnpin(store, pins, random, now);
                 Write(store, $"new{random.Next(20)}", AnyLength(budget / shards, random), random, now++, where);
             }
 
@@ -78,7 +78,7 @@ public sealed class AdmissionTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Write_ValueOfMostOfTheStore_IsThereThoughEverythingElseWent(EvictionPolicyKind policy)
+    public void Write_ValueOfMostOfTheStore_IsStoredEvenIfEverythingElseIsEvicted(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20, Eviction = policy }, shardCount: 1);
         for (int i = 0; i < 20_000; i++) store.Put($"key{i}", new string('v', i % 700));
@@ -127,7 +127,7 @@ public sealed class AdmissionTests
         }
     }
 
-    private static void HoldOrLetGo(EntryStore store, List<EntryPin> pins, Random random, long now)
+    private static void PinOrUnpin(EntryStore store, List<EntryPin> pins, Random random, long now)
     {
         if (pins.Count > 0 && random.Next(2) == 0)
         {
@@ -155,7 +155,7 @@ public sealed class AdmissionTests
         string? old = store.Get(key, now);
         StoreStatistics before = store.Statistics;
         WriteStatus status = random.Next(3) == 0
-            ? WriteDraft(store, key, value, now)
+            ? WriteUncommitted(store, key, value, now)
             : store.Put(key, value, now: now).Status;
         if (status == WriteStatus.Stored)
         {
@@ -167,15 +167,15 @@ public sealed class AdmissionTests
         (store.Get(key, now) == old).ShouldBeTrue(where);
     }
 
-    private static WriteStatus WriteDraft(EntryStore store, string key, string value, long now)
+    private static WriteStatus WriteUncommitted(EntryStore store, string key, string value, long now)
     {
         BeginWriteStatus begun =
-            store.BeginWrite(new EntryKey(key.Bytes()), value.Length, now, out UncommittedEntry? draft);
+            store.BeginWrite(new EntryKey(key.Bytes()), value.Length, now, out UncommittedEntry? uncommitted);
         if (begun != BeginWriteStatus.Started) return WriteStatus.TooLarge;
-        using (draft)
+        using (uncommitted)
         {
-            draft!.Append(value.Bytes());
-            return store.Write(draft, default, now).Status;
+            uncommitted!.Append(value.Bytes());
+            return store.Write(uncommitted, default, now).Status;
         }
     }
 }

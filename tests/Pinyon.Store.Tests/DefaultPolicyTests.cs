@@ -25,5 +25,5 @@ public static class DefaultPolicyTests
 
     public sealed class Tombstones() : TombstoneKit(Setup);
 
-    public sealed class Hottest() : HottestKit(Setup);
+    public sealed class Hottest() : HotKeysKit(Setup);
 }

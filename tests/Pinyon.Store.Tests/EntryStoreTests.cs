@@ -20,7 +20,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void EntryStore_BudgetThatTheMachineHasNot_SaysSoAtStart()
+    public void EntryStore_BudgetAboveAvailableMemory_FailsAtStart()
     {
         const long Budget = 1L << 50;
 
@@ -93,7 +93,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void Dispose_WhileOthersRead_EndsTheirReadsInPeace()
+    public void Dispose_WhileOthersRead_DoesNotCrashTheReaders()
     {
         var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20 }, shardCount: 2);
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", new string('v', i));

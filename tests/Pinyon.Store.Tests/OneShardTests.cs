@@ -29,5 +29,5 @@ public static class OneShardTests
 
     public sealed class LargeValues() : LargeValueKit(Setup);
 
-    public sealed class Hottest() : HottestKit(Setup);
+    public sealed class Hottest() : HotKeysKit(Setup);
 }

@@ -14,7 +14,7 @@ public sealed class StoreOptionsTests
     [InlineData(1 << 20, 0, new[] { "MaxValueBytes" })]
     [InlineData(1 << 20, StoreOptions.MaxValueBytesLimit + 1, new[] { "MaxValueBytes" })]
     [InlineData(0, 0, new[] { "BudgetBytes", "MaxValueBytes" })]
-    public void Validate_BadOptions_NamesEveryFault(long budget, int maxValue, string[] names)
+    public void Validate_BadOptions_ReportsEveryError(long budget, int maxValue, string[] names)
     {
         var options = new StoreOptions { BudgetBytes = budget, MaxValueBytes = maxValue };
 
@@ -32,12 +32,12 @@ public sealed class StoreOptionsTests
     [Theory]
     [InlineData(0)]
     [InlineData((1 << 20) / 32 + 1)]
-    public void Validate_FloorsThatCannotBe_AreNamed(int floors) =>
-        new StoreOptions { BudgetBytes = 1 << 20, WatermarkCount = floors, WatermarkSelector = _ => 0 }.Validate()
+    public void Validate_InvalidWatermarkCount_IsReported(int watermarks) =>
+        new StoreOptions { BudgetBytes = 1 << 20, WatermarkCount = watermarks, WatermarkSelector = _ => 0 }.Validate()
             .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.WatermarkCount));
 
     [Fact]
-    public void Validate_FloorsWithoutFloorOf_AreNamed() =>
+    public void Validate_WatermarksWithoutWatermarkSelector_AreNamed() =>
         new StoreOptions { BudgetBytes = 1 << 20, WatermarkCount = 2 }.Validate()
             .ShouldHaveSingleItem().ShouldStartWith(nameof(StoreOptions.WatermarkSelector));
 }

@@ -65,7 +65,7 @@ public sealed class StressTests
                 case 7: store.SetExpiration(key, in options, now); break;
                 case 8: store.RemoveExpired(now, 20); break;
                 case 9: store.ScanAll(100, now); break;
-                case 10: Draft(store, key, buffer, number, random, in options, now); break;
+                case 10: WriteInTwoParts(store, key, buffer, number, random, in options, now); break;
                 case 11 or 12: Pin(store, key, buffer, number, random, now, faults); break;
                 default:
                     var sink = new SpanSink(buffer);
@@ -78,18 +78,18 @@ public sealed class StressTests
     }
 
     // A value received in two parts while other threads write.
-    private static void Draft(
+    private static void WriteInTwoParts(
         EntryStore store, EntryKey key, byte[] buffer, int number, Random random, in WriteOptions options, long now)
     {
         Span<byte> value = buffer.AsSpan(0, HeadLength + random.Next(MaxLength - HeadLength));
-        if (store.BeginWrite(key, value.Length, now, out UncommittedEntry? draft) != BeginWriteStatus.Started) return;
-        using UncommittedEntry ended = draft!;
+        if (store.BeginWrite(key, value.Length, now, out UncommittedEntry? uncommitted) != BeginWriteStatus.Started) return;
+        using UncommittedEntry ended = uncommitted!;
         Sign(value, number, random);
-        draft!.Append(value[..HeadLength]);
+        uncommitted!.Append(value[..HeadLength]);
         Thread.Yield();
         if (random.Next(4) == 0) return;
-        draft.Append(value[HeadLength..]);
-        store.Write(draft, in options, now);
+        uncommitted.Append(value[HeadLength..]);
+        store.Write(uncommitted, in options, now);
     }
 
     // A pinned value stays intact while its own entry and others are written, removed and evicted.

@@ -13,7 +13,7 @@ public sealed class ClearTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Clear_ThroughAnyNode_HidesEverythingAndGivesTheMemoryBack()
+    public async Task Clear_ThroughAnyNode_InvalidatesAllEntriesAndFreesTheirMemory()
     {
         await SetAsync(300, _ => []);
 
@@ -54,7 +54,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RemoveByTag_HidesExactlyTheEntriesThatHaveIt()
+    public async Task RemoveByTag_InvalidatesExactlyTheTaggedEntries()
     {
         string[] tags = ["even", "third", "every"];
         await SetAsync(60, i => [.. tags.Where(tag => tag == "every" || i % (tag == "even" ? 2 : 3) == 0)]);
@@ -76,7 +76,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ClearedEntry_IsNoneForConditionsAndRemovals()
+    public async Task ClearedEntry_InConditionsAndRemovals_CountsAsMissing()
     {
         await On('a').SetAsync("pine", Nut, Cancellation);
         ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -94,7 +94,7 @@ public sealed class ClearTests : IAsyncDisposable
     [Theory]
     [InlineData(InProcessLinkState.Refused, CacheFailure.OwnerUnreachable)]
     [InlineData(InProcessLinkState.Silent, CacheFailure.OwnerUnreachable)]
-    internal async Task Clear_WithAMemberThatCannotBeTold_NamesItAndClearsTheOthers(
+    internal async Task Clear_WithAnUnreachableMember_NamesItAndClearsTheOthers(
         InProcessLinkState link, CacheFailure failure)
     {
         await SetAsync(30, _ => []);
@@ -111,7 +111,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_AtAMemberWhoseClockIsAhead_HidesWhatItWroteBefore()
+    public async Task Clear_AtAMemberWhoseClockIsAhead_InvalidatesItsEarlierWrites()
     {
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         ahead.Advance(TimeSpan.FromSeconds(30));
@@ -128,7 +128,7 @@ public sealed class ClearTests : IAsyncDisposable
     [Theory]
     [InlineData("")]
     [InlineData(null)]
-    public async Task Tag_WithoutBytes_IsTheCallersFault(string? tag)
+    public async Task Tag_Empty_Throws(string? tag)
     {
         await Should.ThrowAsync<ArgumentException>(async () => await On('a').RemoveByTagAsync(tag!, Cancellation));
         await Should.ThrowAsync<ArgumentException>(
@@ -138,7 +138,7 @@ public sealed class ClearTests : IAsyncDisposable
     [Theory]
     [InlineData(0xD83D)]
     [InlineData(0xDE00)]
-    public async Task Tag_CutInsideACharacter_IsRefusedAndEndsNoOthers(int half)
+    public async Task Tag_CutInsideACharacter_IsRejectedAndInvalidatesNothing(int half)
     {
         await On('a').SetAsync("pine", Nut with { Tags = ["user:\ufffd"] }, Cancellation);
 

@@ -18,7 +18,7 @@ public sealed class ExplainTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Explain_OfAnEntry_TellsTheSameThroughEveryNode()
+    public async Task Explain_OfAnEntry_ReturnsTheSameThroughEveryNode()
     {
         await On('a').SetAsync("pine", new CacheValue("nut"u8.ToArray(), 0, TimeSpan.FromSeconds(60)), Cancellation);
         ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -26,33 +26,33 @@ public sealed class ExplainTests : IAsyncDisposable
 
         foreach (char node in "abc")
         {
-            KeyExplanation told = await On(node).ExplainAsync("pine", Cancellation);
+            KeyExplanation explanation = await On(node).ExplainAsync("pine", Cancellation);
 
-            told.Slot.ShouldBe(Pinyon.Routing.KeySlot.Of("pine"u8));
-            told.Owner.ShouldBe(_cluster["a"].GetOwner("pine"));
-            told.FallbackNodes.Append(told.Owner).Select(member => member.Name)
+            explanation.Slot.ShouldBe(Pinyon.Routing.KeySlot.Of("pine"u8));
+            explanation.Owner.ShouldBe(_cluster["a"].GetOwner("pine"));
+            explanation.FallbackNodes.Append(explanation.Owner).Select(member => member.Name)
                 .ShouldBe(["a", "b", "c"], ignoreOrder: true);
-            (told.IsFound, told.Version).ShouldBe((true, version));
-            told.Age.ShouldBe(TimeSpan.FromSeconds(20));
-            told.TimeToLive.ShouldBe(TimeSpan.FromSeconds(40));
-            told.IsHot.ShouldBeFalse();
+            (explanation.IsFound, explanation.Version).ShouldBe((true, version));
+            explanation.Age.ShouldBe(TimeSpan.FromSeconds(20));
+            explanation.TimeToLive.ShouldBe(TimeSpan.FromSeconds(40));
+            explanation.IsHot.ShouldBeFalse();
         }
     }
 
     [Fact]
-    public async Task Explain_OfNothing_LoadsNothing()
+    public async Task Explain_OfAMissingKey_DoesNotLoad()
     {
         foreach (char node in "abc")
         {
-            KeyExplanation told = await On(node).ExplainAsync("pine", Cancellation);
-            (told.IsFound, told.Version, told.Age, told.TimeToLive).ShouldBe((false, 0UL, null, null));
+            KeyExplanation explanation = await On(node).ExplainAsync("pine", Cancellation);
+            (explanation.IsFound, explanation.Version, explanation.Age, explanation.TimeToLive).ShouldBe((false, 0UL, null, null));
         }
 
         _loader.Calls.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Explain_OfAKeyThatIsReadALot_SaysThatItIsHot()
+    public async Task Explain_OfAFrequentlyReadKey_ReportsItAsHot()
     {
         for (int i = 0; i < 20_000; i++)
         {
@@ -65,7 +65,7 @@ public sealed class ExplainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Statistics_OfOwnerAndAsker_CountTheirParts()
+    public async Task Statistics_OfOwnerAndCaller_CountTheirOwnWork()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Failed("down"));
@@ -77,12 +77,12 @@ public sealed class ExplainTests : IAsyncDisposable
         await Should.ThrowAsync<CacheException>(async () => await On('a').GetAsync(key, Cancellation));
 
         GroupStatistics owner = On('b').Statistics;
-        GroupStatistics asker = On('a').Statistics;
+        GroupStatistics caller = On('a').Statistics;
         (owner.Gets, owner.Hits, owner.Loads, owner.LoadsDeduplicated).ShouldBe((3, 1, 2, 2));
         (owner.LocalLoads, owner.LocalLoadErrors, owner.ServerRequests).ShouldBe((1, 1, 3));
         owner.Store.Entries.ShouldBe(1);
-        (asker.PeerLoads, asker.PeerErrors, asker.Gets).ShouldBe((2, 2, 4));
-        (asker.Loads, asker.LocalLoads, asker.ServerRequests).ShouldBe((0, 0, 0));
+        (caller.PeerLoads, caller.PeerErrors, caller.Gets).ShouldBe((2, 2, 4));
+        (caller.Loads, caller.LocalLoads, caller.ServerRequests).ShouldBe((0, 0, 0));
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -22,7 +22,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_ThatFails_TellsTheVersionInTheWay()
+    public async Task TrySet_ThatFails_ReturnsTheConflictingVersion()
     {
         await On('a').SetAsync("pine", Number(1), Cancellation);
         ulong version = (await On('b').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -44,7 +44,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_WithoutAnAnswer_IsUnknownAndNotRepeated()
+    public async Task TrySet_WithoutAReply_IsUnknownAndNotRepeated()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);

@@ -72,11 +72,11 @@ public sealed class GroupOptionsTests
 
     [Theory]
     [MemberData(nameof(Faults), DisableDiscoveryEnumeration = true)]
-    public void Validate_WithAFault_SaysItInASentence(GroupOptions options, string sentence) =>
+    public void Validate_WithAnInvalidOption_ReturnsAMessage(GroupOptions options, string sentence) =>
         options.Validate().ShouldHaveSingleItem().ShouldStartWith(sentence);
 
     [Fact]
-    public void Validate_OfGoodOptions_SaysNothing()
+    public void Validate_WithValidOptions_ReturnsNoErrors()
     {
         Good.Validate().ShouldBeEmpty();
         new GroupOptions { Name = "g" }.Validate().ShouldBeEmpty();
@@ -84,7 +84,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithFaultyGroups_SaysEverything()
+    public void NodeOptions_WithInvalidGroups_ReportAllErrors()
     {
         PinyonNodeOptions options = Options(16 << 20, Good.With(group => group.StaleIfError = TimeSpan.MinValue), Good);
 
@@ -97,7 +97,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithNulls_SaysEverything()
+    public void NodeOptions_WithNulls_ReportAllErrors()
     {
         PinyonNodeOptions options = Options(16 << 20, Good, null!).With(node =>
         {
@@ -122,13 +122,13 @@ public sealed class GroupOptionsTests
     [InlineData(" ")]
     [InlineData("a\ud83d")]
     [InlineData("a\ufffd")]
-    public void NodeOptions_WithANameOfNoMember_SaysSo(string name) => ShouldRefuse(name);
+    public void NodeOptions_WithANameThatIsNotAMember_ReportAnError(string name) => ShouldRefuse(name);
 
     [Fact]
-    public void NodeOptions_WithANameThatIsTooLong_SaysSo() => ShouldRefuse(new string('a', 256));
+    public void NodeOptions_WithANameThatIsTooLong_ReportAnError() => ShouldRefuse(new string('a', 256));
 
     [Fact]
-    public void NodeOptions_WithATimeThatNoTimerTakes_SaysSo()
+    public void NodeOptions_WithATimeBeyondTheTimerLimit_ReportAnError()
     {
         foreach (TimeSpan time in (TimeSpan[])[TimeSpan.FromDays(60), TimeSpan.MaxValue])
         {
@@ -139,7 +139,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public async Task NodeOptions_WithTheLongestTime_AnswerRequests()
+    public async Task NodeOptions_WithTheMaxTimeout_ServeRequests()
     {
         await using TestCluster cluster = new() { RequestTimeout = TimeSpan.FromDays(49) };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
@@ -153,7 +153,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithTooLittleForTheSmallestGroup_SaysHowMuchItTakes()
+    public void NodeOptions_WithTooLittleMemoryForTheSmallestGroup_ReportTheRequiredSize()
     {
         GroupOptions small = Good.With(group =>
         {

@@ -34,13 +34,13 @@ public sealed class KeyPatternTests
     [InlineData("a\\", "a\\", true)]
     [InlineData("a**", "a", true)]
     [InlineData("?", "", false)]
-    public void Matches_WhatItMeans(string glob, string key, bool expected) =>
+    public void Matches_GlobPattern_FollowsRedisSemantics(string glob, string key, bool expected) =>
         KeyPattern.Glob(glob).Matches(Encoding.UTF8.GetBytes(key)).ShouldBe(expected);
 
     [Theory]
     [InlineData("user[1]*?\\")]
     [InlineData("")]
-    public void StartingWith_TakesItsTextAsItIs(string text)
+    public void StartingWith_AnyText_MatchesItLiterally(string text)
     {
         KeyPattern.StartingWith(text).Matches(Encoding.UTF8.GetBytes(text)).ShouldBeTrue();
         KeyPattern.StartingWith(text).Matches(Encoding.UTF8.GetBytes(text + "more")).ShouldBeTrue();
@@ -48,7 +48,7 @@ public sealed class KeyPatternTests
     }
 
     [Fact]
-    public void Matches_APatternOfManyStars_TakesStepsInProportion()
+    public void Matches_APatternOfManyStars_AvoidsExponentialTime()
     {
         // A recursive matcher would take exponential time for this pattern.
         var pattern = KeyPattern.Glob(string.Concat(Enumerable.Repeat("a*", 255)) + "b");
@@ -58,6 +58,6 @@ public sealed class KeyPatternTests
     }
 
     [Fact]
-    public void Glob_TooLong_IsRefused() =>
+    public void Glob_TooLong_IsRejected() =>
         Should.Throw<ArgumentException>(() => KeyPattern.Glob(new string('x', KeyPattern.MaxLength + 1)));
 }

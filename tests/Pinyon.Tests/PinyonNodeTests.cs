@@ -8,7 +8,7 @@ namespace Pinyon.Tests;
 public sealed class PinyonNodeTests
 {
     [Fact]
-    public void Node_GroupsThatFitOnlyOneByOne_AreRefusedTogether()
+    public void Node_GroupsThatFitOnlyOneByOne_AreRejectedTogether()
     {
         long each = EntryStore.AvailableBytes / 2;
         var options = new PinyonNodeOptions
@@ -25,7 +25,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public void Node_WithASourceThatHasNoSnapshot_IsRefusedInASentence()
+    public void Node_WithAProviderThatHasNoSnapshot_ThrowsWithAClearMessage()
     {
         var options = new PinyonNodeOptions
         {
@@ -50,7 +50,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public async Task Dispose_OfWhichAPartThrows_EndsTheOthers()
+    public async Task Dispose_WhenAComponentThrows_DisposesTheOthers()
     {
         var transport = new CountedTransport();
         PinyonNode node = Start(transport, new BrokenTimers(failsAtOnce: false));
@@ -108,10 +108,10 @@ public sealed class PinyonNodeTests
         {
             Made++;
             Open++;
-            return new Way(this);
+            return new CountedPeer(this);
         }
 
-        private sealed class Way(CountedTransport transport) : IPeer
+        private sealed class CountedPeer(CountedTransport transport) : IPeer
         {
             public ValueTask<PeerReply> SendAsync(
                 PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>

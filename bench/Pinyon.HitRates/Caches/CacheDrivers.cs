@@ -6,7 +6,7 @@ internal static class CacheDrivers
     /// <summary>
     /// The smallest cache size in entries for a byte budget. Below it, the shards' fixed overhead dominates the budget.
     /// </summary>
-    public const int FewestEntriesInBytes = 5000;
+    public const int MinEntriesForByteBudget = 5000;
 
     private static readonly string[] AllNames = ["policy", "store", "store-bytes"];
 

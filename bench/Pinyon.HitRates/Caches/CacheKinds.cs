@@ -16,7 +16,7 @@ internal static class CacheKinds
     /// <param name="entries">
     /// The capacity in entries. A byte budget is sized for this many entries of the trace's mean size.
     /// </param>
-    public static ITracedCache Make(HitRatesOptions options, string policy, Trace trace, int entries)
+    public static ITracedCache Create(HitRatesOptions options, string policy, Trace trace, int entries)
     {
         if (!EvictionPolicies.TryParse(policy, out EvictionPolicyKind kind))
         {

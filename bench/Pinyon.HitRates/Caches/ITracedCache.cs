@@ -7,5 +7,5 @@ internal interface ITracedCache : IDisposable
     /// <param name="key">The key's number in the trace.</param>
     /// <param name="now">The logical time: the number of preceding requests.</param>
     /// <returns>True on a hit.</returns>
-    bool Ask(uint key, long now);
+    bool Access(uint key, long now);
 }

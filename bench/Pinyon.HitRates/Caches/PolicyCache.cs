@@ -17,11 +17,11 @@ internal sealed class PolicyCache : ITracedCache
     /// <param name="capacity">The maximum number of entries.</param>
     /// <param name="unique">The number of distinct keys in the trace.</param>
     /// <param name="seed">Varies the key hashes.</param>
-    /// <param name="make">Creates the policy.</param>
-    public PolicyCache(int capacity, int unique, int seed, Func<PolicyEntryAccessor, IEvictionPolicy> make)
+    /// <param name="createPolicy">Creates the policy.</param>
+    public PolicyCache(int capacity, int unique, int seed, Func<PolicyEntryAccessor, IEvictionPolicy> createPolicy)
     {
         _entries = new FakeEntries(capacity + 1);
-        _policy = make(_entries.Entries);
+        _policy = createPolicy(_entries.Entries);
         _seed = KeyMixer.Seed(seed);
         _numbers = new int[unique];
         _keys = new uint[capacity + 2];
@@ -30,7 +30,7 @@ internal sealed class PolicyCache : ITracedCache
 
     public IEvictionPolicy Policy => _policy;
 
-    public bool Ask(uint key, long now)
+    public bool Access(uint key, long now)
     {
         ulong hash = KeyMixer.Mix(key ^ _seed);
         int number = _numbers[key];

@@ -9,14 +9,14 @@ namespace Pinyon.HitRates.Caches;
 internal sealed class StoreCache : ITracedCache
 {
     private const int MaxValueBytes = 1 << 20;
-    private const long Plenty = 256 << 20;
+    private const long AmpleBytes = 256 << 20;
     private const int BytesWhenCounted = 256;
 
     private readonly EntryStore _store;
     private readonly Trace _trace;
     private readonly byte[] _value = new byte[MaxValueBytes];
     private readonly ulong _seed;
-    private readonly bool _isCounted;
+    private readonly bool _isLimitedByEntries;
 
     /// <summary>Creates an empty cache.</summary>
     /// <param name="limits">The result of <see cref="WithinEntries"/> or <see cref="WithinBytes"/>.</param>
@@ -29,7 +29,7 @@ internal sealed class StoreCache : ITracedCache
     {
         _trace = trace;
         _seed = (ulong)seed << 32;
-        _isCounted = limits.MaxEntries > 0;
+        _isLimitedByEntries = limits.MaxEntries > 0;
         int count = shards > 0 ? shards : ShardPlanner.GetShardCount(limits, Environment.ProcessorCount);
         _store = new EntryStore(limits, count);
     }
@@ -37,7 +37,7 @@ internal sealed class StoreCache : ITracedCache
     /// <summary>Returns options for a store that is limited by its entry count and has ample memory.</summary>
     public static StoreOptions WithinEntries(int entries) => new()
     {
-        BudgetBytes = Plenty + (long)entries * BytesWhenCounted,
+        BudgetBytes = AmpleBytes + (long)entries * BytesWhenCounted,
         MaxEntries = entries,
         MaxValueBytes = MaxValueBytes,
     };
@@ -49,14 +49,14 @@ internal sealed class StoreCache : ITracedCache
         MaxValueBytes = MaxValueBytes,
     };
 
-    public bool Ask(uint key, long now)
+    public bool Access(uint key, long now)
     {
         Span<byte> bytes = stackalloc byte[EntryCharge.KeyLength];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, key ^ _seed);
         var hashed = new EntryKey(bytes);
-        var sink = default(NothingSink);
+        var sink = default(DiscardingSink);
         if (_store.Read(hashed, now, ref sink) == ReadStatus.Found) return true;
-        int length = _isCounted ? 1 : EntryCharge.LengthOf(_trace, (int)now);
+        int length = _isLimitedByEntries ? 1 : EntryCharge.LengthOf(_trace, (int)now);
         _store.Write(hashed, _value.AsSpan(0, length), default, now);
         return false;
     }

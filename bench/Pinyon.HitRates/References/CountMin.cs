@@ -8,7 +8,7 @@ internal sealed class CountMin(int entries)
     // (Cormode & Muthukrishnan 2005; Einziger, Friedman & Manes, "TinyLFU", ACM ToS 2017.)
     private const int Rows = 4;
     private const int CountersPerEntry = 4;
-    private const int Most = 15;
+    private const int MaxCount = 15;
     private const int CountsPerEntryAndHalving = 10;
 
     private readonly byte[] _counters = new byte[Rows * entries * CountersPerEntry];
@@ -17,17 +17,17 @@ internal sealed class CountMin(int entries)
 
     public int Estimate(ulong hash)
     {
-        int least = Most;
-        for (int row = 0; row < Rows; row++) least = Math.Min(least, _counters[Place(hash, row)]);
-        return least;
+        int min = MaxCount;
+        for (int row = 0; row < Rows; row++) min = Math.Min(min, _counters[GetIndex(hash, row)]);
+        return min;
     }
 
-    public void Count(ulong hash)
+    public void Increment(ulong hash)
     {
         for (int row = 0; row < Rows; row++)
         {
-            ref byte counter = ref _counters[Place(hash, row)];
-            if (counter < Most) counter++;
+            ref byte counter = ref _counters[GetIndex(hash, row)];
+            if (counter < MaxCount) counter++;
         }
 
         if (--_untilHalving > 0) return;
@@ -35,6 +35,6 @@ internal sealed class CountMin(int entries)
         for (int i = 0; i < _counters.Length; i++) _counters[i] /= 2;
     }
 
-    private int Place(ulong hash, int row) =>
+    private int GetIndex(ulong hash, int row) =>
         (row * _width) + (int)((ulong)(uint)(KeyMixer.Mix(hash + (ulong)row) >> 32) * (uint)_width >> 32);
 }

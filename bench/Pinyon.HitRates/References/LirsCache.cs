@@ -12,16 +12,16 @@ internal sealed class LirsCache : ITracedCache
     // Source: Jiang and Zhang, "LIRS: An Efficient Low Inter-reference Recency Set Replacement Policy", SIGMETRICS
     // 2002.
     private const int HighPart = 100;
-    private const int FewestHigh = 2;
-    private const int MostEvictedPerEntry = 2;
+    private const int MinHighCapacity = 2;
+    private const int MaxEvictedPerEntry = 2;
 
     private readonly KeyList _stack;
     private readonly KeyList _high;
     private readonly KeyList _evicted;
     private readonly bool[] _isLow;
-    private readonly int _lowRoom;
-    private readonly int _highRoom;
-    private readonly int _mostEvicted;
+    private readonly int _lowCapacity;
+    private readonly int _highCapacity;
+    private readonly int _maxEvicted;
     private int _low;
 
     public LirsCache(int capacity, int unique)
@@ -30,12 +30,12 @@ internal sealed class LirsCache : ITracedCache
         _high = new KeyList(unique);
         _evicted = new KeyList(unique);
         _isLow = new bool[unique];
-        _highRoom = Math.Min(Math.Max(capacity / HighPart, FewestHigh), capacity - 1);
-        _lowRoom = capacity - _highRoom;
-        _mostEvicted = capacity * MostEvictedPerEntry;
+        _highCapacity = Math.Min(Math.Max(capacity / HighPart, MinHighCapacity), capacity - 1);
+        _lowCapacity = capacity - _highCapacity;
+        _maxEvicted = capacity * MaxEvictedPerEntry;
     }
 
-    public bool Ask(uint key, long now)
+    public bool Access(uint key, long now)
     {
         if (_isLow[key])
         {
@@ -46,8 +46,8 @@ internal sealed class LirsCache : ITracedCache
 
         bool isHit = _high.Contains(key);
         if (isHit) _high.Remove(key);
-        else if (_low + _high.Count >= _lowRoom + _highRoom) Evict();
-        Place(key);
+        else if (_low + _high.Count >= _lowCapacity + _highCapacity) Evict();
+        Classify(key);
         return isHit;
     }
 
@@ -57,13 +57,13 @@ internal sealed class LirsCache : ITracedCache
     }
 
     /// <summary>Pushes an HIR key or a missing key onto the stack, and classifies it as LIR or HIR.</summary>
-    private void Place(uint key)
+    private void Classify(uint key)
     {
-        bool isShort = _stack.Contains(key);
-        if (isShort) _stack.Remove(key);
+        bool isInStack = _stack.Contains(key);
+        if (isInStack) _stack.Remove(key);
         if (_evicted.Contains(key)) _evicted.Remove(key);
         _stack.PushFront(key);
-        if (!isShort && _low >= _lowRoom)
+        if (!isInStack && _low >= _lowCapacity)
         {
             _high.PushFront(key);
             return;
@@ -71,7 +71,7 @@ internal sealed class LirsCache : ITracedCache
 
         _isLow[key] = true;
         _low++;
-        if (_low > _lowRoom) DemoteBottom();
+        if (_low > _lowCapacity) DemoteBottom();
     }
 
     private void DemoteBottom()
@@ -88,7 +88,7 @@ internal sealed class LirsCache : ITracedCache
         uint victim = _high.PopBack();
         if (!_stack.Contains(victim)) return;
         _evicted.PushFront(victim);
-        if (_evicted.Count > _mostEvicted) _stack.Remove(_evicted.PopBack());
+        if (_evicted.Count > _maxEvicted) _stack.Remove(_evicted.PopBack());
     }
 
     /// <summary>Removes HIR keys from the bottom of the stack until an LIR key is at the bottom.</summary>

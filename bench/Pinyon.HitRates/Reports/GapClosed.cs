@@ -15,14 +15,14 @@ namespace Pinyon.HitRates.Reports;
 internal sealed record GapClosed(double Share, double Worst, int NotWorse, int Cells)
 {
     // If LRU's miss ratio is closer than this to the optimum, the closed fraction is mostly noise and is ignored.
-    private const double SmallestGap = 0.02;
+    private const double MinGap = 0.02;
     private const double Rounding = 1e-8;
 
     /// <summary>Returns the summary of each policy, best first.</summary>
     public static IReadOnlyList<(string Policy, GapClosed? Sum)> ByPolicy(
-        IEnumerable<Figure> figures, ReferenceTable reference) =>
+        IEnumerable<TraceResult> results, ReferenceTable reference) =>
     [
-        .. figures.GroupBy(figure => figure.Policy, StringComparer.Ordinal)
+        .. results.GroupBy(result => result.Policy, StringComparer.Ordinal)
             .Select(group => (Policy: group.Key, Sum: Of(group, reference)))
             .OrderByDescending(row => row.Sum?.Share ?? double.NegativeInfinity),
     ];
@@ -30,20 +30,20 @@ internal sealed record GapClosed(double Share, double Worst, int NotWorse, int C
     /// <summary>
     /// Summarizes the results of one policy. Returns null if none of the results has a reference value.
     /// </summary>
-    public static GapClosed? Of(IEnumerable<Figure> figures, ReferenceTable reference)
+    public static GapClosed? Of(IEnumerable<TraceResult> results, ReferenceTable reference)
     {
         Dictionary<string, List<double>> shares = [];
         double worst = double.NegativeInfinity;
         int cells = 0;
         int notWorse = 0;
-        foreach (Figure figure in figures)
+        foreach (TraceResult result in results)
         {
-            if (reference.MissRatio(figure.Trace, figure.Size, ReferenceTable.Lru) is not { } lru) continue;
+            if (reference.MissRatio(result.Trace, result.Size, ReferenceTable.Lru) is not { } lru) continue;
             cells++;
-            if (figure.MissRatio <= lru + Rounding) notWorse++;
-            worst = Math.Max(worst, figure.MissRatio / lru - 1);
-            if (ShareOf(figure, reference) is not { } share) continue;
-            if (!shares.TryGetValue(figure.Trace, out List<double>? list)) shares[figure.Trace] = list = [];
+            if (result.MissRatio <= lru + Rounding) notWorse++;
+            worst = Math.Max(worst, result.MissRatio / lru - 1);
+            if (ShareOf(result, reference) is not { } share) continue;
+            if (!shares.TryGetValue(result.Trace, out List<double>? list)) shares[result.Trace] = list = [];
             list.Add(share);
         }
 
@@ -56,11 +56,11 @@ internal sealed record GapClosed(double Share, double Worst, int NotWorse, int C
     /// Returns the closed fraction of the gap for one result, or null if there is no reference or the gap is
     /// negligible.
     /// </summary>
-    public static double? ShareOf(Figure figure, ReferenceTable reference)
+    public static double? ShareOf(TraceResult result, ReferenceTable reference)
     {
-        double? gap = reference.MissRatio(figure.Trace, figure.Size, ReferenceTable.Lru)
-            - reference.MissRatio(figure.Trace, figure.Size, ReferenceTable.Optimum);
-        if (gap is null or < SmallestGap) return null;
-        return (reference.MissRatio(figure.Trace, figure.Size, ReferenceTable.Lru) - figure.MissRatio) / gap;
+        double? gap = reference.MissRatio(result.Trace, result.Size, ReferenceTable.Lru)
+            - reference.MissRatio(result.Trace, result.Size, ReferenceTable.Optimum);
+        if (gap is null or < MinGap) return null;
+        return (reference.MissRatio(result.Trace, result.Size, ReferenceTable.Lru) - result.MissRatio) / gap;
     }
 }

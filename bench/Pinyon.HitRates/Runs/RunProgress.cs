@@ -7,7 +7,7 @@ internal sealed class RunProgress
 
     private readonly Lock _lock = new();
 
-    public void Tell(Cell cell, string policy, int done)
+    public void Report(Cell cell, string policy, int done)
     {
         if ((done & Mask) != Mask || Console.IsErrorRedirected) return;
         long percent = 100L * done / cell.Trace.Keys.Length;

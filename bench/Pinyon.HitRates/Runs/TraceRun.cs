@@ -13,7 +13,7 @@ internal sealed class TraceRun(HitRatesOptions options, ReferenceTable reference
 
     private bool IsInBytes => options.Driver == CacheDriver.StoreBytes;
 
-    private int Fewest => Math.Max(options.Fewest, IsInBytes ? CacheDrivers.FewestEntriesInBytes : 0);
+    private int MinSize => Math.Max(options.MinSize, IsInBytes ? CacheDrivers.MinEntriesForByteBudget : 0);
 
     // With a byte budget, the store's own LRU is the baseline, so it always runs.
     private IEnumerable<string> Policies =>
@@ -21,14 +21,14 @@ internal sealed class TraceRun(HitRatesOptions options, ReferenceTable reference
             .Union(IsInBytes ? [OwnLru] : [], StringComparer.Ordinal);
 
     /// <summary>Yields the results in order, each as soon as it is available.</summary>
-    public IEnumerable<Figure> Figures() =>
+    public IEnumerable<TraceResult> GetResults() =>
         Partitioner.Create(Cells(), EnumerablePartitionerOptions.NoBuffering)
             .AsParallel()
             .AsOrdered()
             .WithDegreeOfParallelism(options.Jobs)
             .WithMergeOptions(ParallelMergeOptions.NotBuffered)
             .Select(Run)
-            .SelectMany(figures => figures);
+            .SelectMany(results => results);
 
     private IEnumerable<Cell> Cells()
     {
@@ -38,34 +38,34 @@ internal sealed class TraceRun(HitRatesOptions options, ReferenceTable reference
             Trace trace = TraceFile.Read(options.Folder, name);
             foreach (int size in options.Sizes.Count > 0 ? options.Sizes : reference.Sizes(name))
             {
-                if (size >= Fewest) yield return new Cell(trace, size);
+                if (size >= MinSize) yield return new Cell(trace, size);
             }
         }
     }
 
-    private List<Figure> Run(Cell cell)
+    private List<TraceResult> Run(Cell cell)
     {
-        List<Figure> figures = [.. Policies.Select(policy => Run(cell, policy))];
-        if (!IsInBytes) return figures;
-        long least = Optimum.Misses(cell.Trace, EntryCharge.Budget(cell.Trace, cell.Size));
-        double lru = figures.Single(figure => figure.Policy == OwnLru).MissRatio;
+        List<TraceResult> results = [.. Policies.Select(policy => Run(cell, policy))];
+        if (!IsInBytes) return results;
+        long optimalMisses = Optimum.Misses(cell.Trace, EntryCharge.Budget(cell.Trace, cell.Size));
+        double lru = results.Single(result => result.Policy == OwnLru).MissRatio;
         reference.Set(cell.Trace.Name, cell.Size, ReferenceTable.Lru, lru);
         reference.Set(
-            cell.Trace.Name, cell.Size, ReferenceTable.Optimum, (double)least / cell.Trace.Keys.Length);
-        return figures;
+            cell.Trace.Name, cell.Size, ReferenceTable.Optimum, (double)optimalMisses / cell.Trace.Keys.Length);
+        return results;
     }
 
-    private Figure Run(Cell cell, string policy)
+    private TraceResult Run(Cell cell, string policy)
     {
         Trace trace = cell.Trace;
-        using ITracedCache cache = CacheKinds.Make(options, policy, trace, cell.Size);
+        using ITracedCache cache = CacheKinds.Create(options, policy, trace, cell.Size);
         long misses = 0;
         for (int i = 0; i < trace.Keys.Length; i++)
         {
-            if (!cache.Ask(trace.Keys[i], i)) misses++;
-            _progress.Tell(cell, policy, i);
+            if (!cache.Access(trace.Keys[i], i)) misses++;
+            _progress.Report(cell, policy, i);
         }
 
-        return new Figure(trace.Name, trace.Keys.Length, trace.Unique, cell.Size, policy, misses);
+        return new TraceResult(trace.Name, trace.Keys.Length, trace.Unique, cell.Size, policy, misses);
     }
 }

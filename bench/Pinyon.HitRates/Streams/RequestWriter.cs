@@ -17,23 +17,23 @@ internal sealed class RequestWriter(int entries, int seed)
     public uint[] Keys => [.. _keys];
 
     /// <summary>
-    /// Reserves a range of unused keys, <paramref name="fillings"/> times the capacity long, and returns the first key.
+    /// Reserves a range of unused keys, <paramref name="capacities"/> times the capacity long, and returns the first key.
     /// </summary>
-    public uint NewKeys(double fillings)
+    public uint NewKeys(double capacities)
     {
         uint first = _nextKey;
-        _nextKey += (uint)Of(fillings);
+        _nextKey += (uint)ToCount(capacities);
         return first;
     }
 
     /// <summary>Converts a multiple of the capacity to a count of at least one.</summary>
-    public int Of(double fillings) => Math.Max((int)(fillings * Entries), 1);
+    public int ToCount(double capacities) => Math.Max((int)(capacities * Entries), 1);
 
     /// <summary>Requests the same keys in the same order, again and again.</summary>
     public void Loop(double keys, double requests)
     {
         uint first = NewKeys(keys);
-        for (int i = 0; i < Of(requests); i++) _keys.Add(first + (uint)(i % Of(keys)));
+        for (int i = 0; i < ToCount(requests); i++) _keys.Add(first + (uint)(i % ToCount(keys)));
     }
 
     /// <summary>
@@ -41,9 +41,9 @@ internal sealed class RequestWriter(int entries, int seed)
     /// </summary>
     public void Recency(double apart, double requests)
     {
-        int distance = Of(apart);
+        int distance = ToCount(apart);
         uint first = NewKeys(apart + (requests / 2));
-        for (int i = 0; i < Of(requests) / 2; i++)
+        for (int i = 0; i < ToCount(requests) / 2; i++)
         {
             _keys.Add(first + (uint)(i + distance));
             _keys.Add(first + (uint)i);
@@ -53,14 +53,14 @@ internal sealed class RequestWriter(int entries, int seed)
     /// <summary>Requests keys from a Zipf distribution.</summary>
     public void Popular(ZipfKeys keys, double requests)
     {
-        for (int i = 0; i < Of(requests); i++) _keys.Add(keys.Draw(_random));
+        for (int i = 0; i < ToCount(requests); i++) _keys.Add(keys.Draw(_random));
     }
 
     /// <summary>Requests new keys, each once.</summary>
     public void Scan(double requests)
     {
         uint first = NewKeys(requests);
-        for (int i = 0; i < Of(requests); i++) _keys.Add(first + (uint)i);
+        for (int i = 0; i < ToCount(requests); i++) _keys.Add(first + (uint)i);
     }
 
     /// <summary>Interleaves two request patterns at random, until either is exhausted.</summary>
@@ -79,7 +79,7 @@ internal sealed class RequestWriter(int entries, int seed)
         }
     }
 
-    public ZipfKeys Zipf(double keys, double exponent) => new(NewKeys(keys), Of(keys), exponent);
+    public ZipfKeys Zipf(double keys, double exponent) => new(NewKeys(keys), ToCount(keys), exponent);
 
     private Queue<uint> Recorded(Action write)
     {

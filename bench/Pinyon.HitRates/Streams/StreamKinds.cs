@@ -80,7 +80,7 @@ internal static class StreamKinds
     public static IReadOnlyList<string> Names { get; } = [.. Kinds.Keys];
 
     /// <summary>Generates the named stream for a cache with a capacity of <paramref name="entries"/>.</summary>
-    public static Trace Make(string name, int entries, int seed)
+    public static Trace Create(string name, int entries, int seed)
     {
         RequestWriter writer = new(entries, seed);
         Kinds[name](writer);

@@ -7,7 +7,7 @@ namespace Pinyon.HitRates.Streams;
 /// <summary>The command line of <c>streams</c>.</summary>
 internal sealed class StreamsCommand
 {
-    private static readonly int[] UsualSizes = [500, 1000, 2000];
+    private static readonly int[] DefaultSizes = [500, 1000, 2000];
 
     private readonly Option<string[]> _streams = new("--streams")
     {
@@ -27,7 +27,7 @@ internal sealed class StreamsCommand
         Description = "Entries in the cache",
         HelpName = "N",
         AllowMultipleArgumentsPerToken = true,
-        DefaultValueFactory = _ => UsualSizes,
+        DefaultValueFactory = _ => DefaultSizes,
     };
 
     private readonly Option<string> _driver = new("--driver")
@@ -84,7 +84,7 @@ internal sealed class StreamsCommand
             Runs = parsed.GetValue(_runs),
             Jobs = parsed.GetValue(_jobs),
         };
-        Console.Write(StreamsText.Table(options.Policy, new StreamsRun(options).Figures()));
+        Console.Write(StreamsText.Table(options.Policy, new StreamsRun(options).GetResults()));
         return 0;
     }
 }

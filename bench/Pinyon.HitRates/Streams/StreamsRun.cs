@@ -11,7 +11,7 @@ internal sealed class StreamsRun(StreamsOptions options)
     private IReadOnlyList<string> Names => options.Streams.Count > 0 ? options.Streams : StreamKinds.Names;
 
     /// <summary>Returns one result for each stream, size and seed, in that order.</summary>
-    public IReadOnlyList<StreamFigure> Figures() =>
+    public IReadOnlyList<StreamResult> GetResults() =>
     [
         .. Names
             .SelectMany(_ => options.Sizes, (name, size) => (Name: name, Size: size))
@@ -29,23 +29,23 @@ internal sealed class StreamsRun(StreamsOptions options)
             int misses = 0;
             for (int i = 0; i < trace.Keys.Length; i++)
             {
-                if (!cache.Ask(trace.Keys[i], i)) misses++;
+                if (!cache.Access(trace.Keys[i], i)) misses++;
             }
 
             return (double)misses / trace.Keys.Length;
         }
     }
 
-    private StreamFigure Run(string name, int size, int seed)
+    private StreamResult Run(string name, int size, int seed)
     {
-        Trace trace = StreamKinds.Make(name, size, seed);
-        HitRatesOptions made = new() { Folder = "", Driver = options.Driver, Seed = seed };
+        Trace trace = StreamKinds.Create(name, size, seed);
+        HitRatesOptions cacheOptions = new() { Folder = "", Driver = options.Driver, Seed = seed };
         ITracedCache lru = new PolicyCache(
             size, trace.Unique, seed, entries => new LruPolicy(entries) { Capacity = size });
-        return new StreamFigure(
+        return new StreamResult(
             name,
             size,
-            MissRatio(CacheKinds.Make(made, options.Policy, trace, size), trace),
+            MissRatio(CacheKinds.Create(cacheOptions, options.Policy, trace, size), trace),
             MissRatio(lru, trace),
             MissRatio(new DensityCache(size, trace.Unique, seed), trace),
             MissRatio(new LirsCache(size, trace.Unique), trace));

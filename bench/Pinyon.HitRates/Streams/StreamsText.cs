@@ -9,21 +9,21 @@ internal static class StreamsText
 {
     private const double Bound = 1.1;
 
-    public static string Table(string policy, IEnumerable<StreamFigure> figures)
+    public static string Table(string policy, IEnumerable<StreamResult> results)
     {
         StringBuilder table = new();
         table.Append($"| stream | entries | {policy} | LRU | D20 | LIRS |");
         table.AppendLine(" misses against the best | its worst seed |");
         table.AppendLine("|---|---:|---:|---:|---:|---:|---:|---:|");
         List<double> ratios = [];
-        foreach (var cell in figures.GroupBy(figure => (figure.Stream, figure.Size)))
+        foreach (var cell in results.GroupBy(result => (result.Stream, result.Size)))
         {
-            double mean = cell.Average(figure => figure.Policy);
-            double lru = cell.Average(figure => figure.Lru);
-            double density = cell.Average(figure => figure.Density);
-            double lirs = cell.Average(figure => figure.Lirs);
+            double mean = cell.Average(result => result.Policy);
+            double lru = cell.Average(result => result.Lru);
+            double density = cell.Average(result => result.Density);
+            double lirs = cell.Average(result => result.Lirs);
             double ratio = mean / Math.Min(lru, Math.Min(density, lirs));
-            double worst = cell.Max(figure => figure.Policy / figure.Best);
+            double worst = cell.Max(result => result.Policy / result.Best);
             ratios.Add(ratio);
             table.Append($"| {cell.Key.Stream} | {cell.Key.Size:N0} | {mean:F4} |");
             table.Append($" {lru:F4} | {density:F4} | {lirs:F4} |");

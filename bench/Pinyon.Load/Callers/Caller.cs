@@ -8,15 +8,15 @@ namespace Pinyon.Load.Callers;
 /// </summary>
 /// <param name="target">The servers under load.</param>
 /// <param name="source">Generates the requests.</param>
-/// <param name="pace">The schedule of the requests, or null to send each request as soon as possible.</param>
+/// <param name="schedule">The schedule of the requests, or null to send each request as soon as possible.</param>
 /// <param name="time">The clock that measures latency.</param>
-internal sealed class Caller(ITarget target, RequestSource source, Pace? pace, TimeProvider time)
+internal sealed class Caller(ITarget target, RequestSource source, RequestSchedule? schedule, TimeProvider time)
 {
     private long _finished;
     private long _failed;
 
     /// <summary>The statistics of this caller. Read them only after <see cref="RunAsync"/> has completed.</summary>
-    public CallerFigures Figures { get; } = new();
+    public CallerStatistics Statistics { get; } = new();
 
     /// <summary>The number of completed requests, including those of the warm-up.</summary>
     public long Finished => Volatile.Read(ref _finished);
@@ -24,24 +24,24 @@ internal sealed class Caller(ITarget target, RequestSource source, Pace? pace, T
     public long Failed => Volatile.Read(ref _failed);
 
     /// <summary>Sends requests until the measurement window closes, then waits for the last response.</summary>
-    public async Task RunAsync(MeasuredTime measured, CancellationToken cancellationToken)
+    public async Task RunAsync(MeasurementWindow window, CancellationToken cancellationToken)
     {
         var request = new LoadRequest();
         while (true)
         {
             source.Next(request);
-            long began = pace is null ? time.GetTimestamp() : await pace.NextAsync(cancellationToken);
-            if (began >= measured.End)
+            long start = schedule is null ? time.GetTimestamp() : await schedule.NextAsync(cancellationToken);
+            if (start >= window.End)
             {
                 return;
             }
 
             Outcome outcome = await target.SendAsync(request, cancellationToken);
-            TimeSpan took = time.GetElapsedTime(began);
+            TimeSpan latency = time.GetElapsedTime(start);
             Count(outcome);
-            if (began >= measured.Begin || CountsAnyway(outcome, measured))
+            if (start >= window.Begin || IsCountedWarmupFailure(outcome, window))
             {
-                Figures.Record(request, outcome, took.Ticks * TimeSpan.NanosecondsPerTick);
+                Statistics.Record(request, outcome, latency.Ticks * TimeSpan.NanosecondsPerTick);
             }
         }
     }
@@ -57,6 +57,6 @@ internal sealed class Caller(ITarget target, RequestSource source, Pace? pace, T
 
     // Two kinds of failure count even if the request started during the warm-up: a wrong value, and a failure that
     // occurs inside the measurement window.
-    private bool CountsAnyway(in Outcome outcome, MeasuredTime measured) =>
-        outcome.Error == Outcome.WrongValue || (outcome.Error is not null && time.GetTimestamp() >= measured.Begin);
+    private bool IsCountedWarmupFailure(in Outcome outcome, MeasurementWindow window) =>
+        outcome.Error == Outcome.WrongValue || (outcome.Error is not null && time.GetTimestamp() >= window.Begin);
 }

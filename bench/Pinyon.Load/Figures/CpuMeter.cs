@@ -20,7 +20,7 @@ internal sealed class CpuMeter
     /// Returns the total CPU time of the servers since the meter was created, or null if there are no servers or one
     /// has exited.
     /// </summary>
-    public TimeSpan? Servers()
+    public TimeSpan? GetServerTime()
     {
         TimeSpan sum = TimeSpan.Zero;
         foreach ((int id, TimeSpan? before) in _servers)

@@ -23,9 +23,9 @@ internal sealed class LatencyHistogram
 
     private const int SubBits = 7;
     private const int RangeBits = 36;
-    private const long Longest = (1L << RangeBits) - 1;
+    private const long MaxNanoseconds = (1L << RangeBits) - 1;
 
-    private readonly long[] _counts = new long[IndexOf(Longest) + 1];
+    private readonly long[] _counts = new long[IndexOf(MaxNanoseconds) + 1];
     private long _max;
     private Int128 _sum;
 
@@ -40,7 +40,7 @@ internal sealed class LatencyHistogram
     public void Record(long nanoseconds)
     {
         nanoseconds = Math.Max(0, nanoseconds);
-        _counts[IndexOf(Math.Min(nanoseconds, Longest))]++;
+        _counts[IndexOf(Math.Min(nanoseconds, MaxNanoseconds))]++;
         _max = Math.Max(_max, nanoseconds);
         _sum += nanoseconds;
         Count++;
@@ -59,14 +59,14 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>
-    /// Returns the smallest duration in nanoseconds that at least the fraction <paramref name="share"/> of the recorded
+    /// Returns the smallest duration in nanoseconds that at least the fraction <paramref name="fraction"/> of the recorded
     /// durations does not exceed, or 0 if the histogram is empty.
     /// </summary>
-    public long Quantile(double share)
+    public long Quantile(double fraction)
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(share);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(share, 1);
-        long rank = Math.Max(1, (long)Math.Ceiling(share * Count));
+        ArgumentOutOfRangeException.ThrowIfNegative(fraction);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(fraction, 1);
+        long rank = Math.Max(1, (long)Math.Ceiling(fraction * Count));
         if (rank >= Count)
         {
             return _max;
@@ -83,7 +83,7 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>Returns <see cref="Quantile"/> as a <see cref="TimeSpan"/>, rounded to 100 ns.</summary>
-    public TimeSpan QuantileTime(double share) => ToTime(Quantile(share));
+    public TimeSpan QuantileTime(double fraction) => ToTime(Quantile(fraction));
 
     private static int IndexOf(long value)
     {

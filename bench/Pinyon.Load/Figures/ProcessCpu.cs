@@ -38,12 +38,12 @@ internal static class ProcessCpu
         string[] fields = stat[(bracket + 1)..].Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return bracket >= 0
             && fields.Length > SystemTicks
-            && TryTicks(fields[UserTicks], out long user)
-            && TryTicks(fields[SystemTicks], out long system)
+            && TryParseTicks(fields[UserTicks], out long user)
+            && TryParseTicks(fields[SystemTicks], out long system)
             ? TimeSpan.FromTicks((user + system) * (TimeSpan.TicksPerSecond / TicksPerSecond))
             : null;
     }
 
-    private static bool TryTicks(string field, out long ticks) =>
+    private static bool TryParseTicks(string field, out long ticks) =>
         long.TryParse(field, NumberStyles.None, CultureInfo.InvariantCulture, out ticks);
 }

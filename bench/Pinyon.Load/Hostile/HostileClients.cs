@@ -9,13 +9,13 @@ internal sealed class HostileClients : IDisposable
     /// <summary>
     /// The receive buffer size in bytes. It is small so that a client that never reads soon blocks the server's writes.
     /// </summary>
-    private const int ReceiveBuffer = 4 << 10;
+    private const int ReceiveBufferBytes = 4 << 10;
 
     /// <summary>
     /// The source address of loopback connections. It differs from the members' address, except on macOS, which has
     /// only one loopback address.
     /// </summary>
-    private static readonly IPEndPoint Stranger =
+    private static readonly IPEndPoint SourceEndpoint =
         new(OperatingSystem.IsMacOS() ? IPAddress.Loopback : IPAddress.Parse("127.0.0.66"), 0);
 
     private readonly List<Socket> _sockets = [];
@@ -38,10 +38,10 @@ internal sealed class HostileClients : IDisposable
             TimeSpan early = TimeSpan.FromSeconds(i / (double)perSecond) - TimeProvider.System.GetElapsedTime(began);
             if (early.TotalMilliseconds >= 1) await Task.Delay(early, TimeProvider.System, cancellationToken);
 
-            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = ReceiveBuffer };
+            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = ReceiveBufferBytes };
             try
             {
-                if (IPAddress.IsLoopback(address.Address)) socket.Bind(Stranger);
+                if (IPAddress.IsLoopback(address.Address)) socket.Bind(SourceEndpoint);
                 await socket.ConnectAsync(address, cancellationToken);
                 _sockets.Add(socket);
                 _ = SendAsync(socket, kind.Bytes);
@@ -61,7 +61,7 @@ internal sealed class HostileClients : IDisposable
         {
             while (!bytes.IsEmpty) bytes = bytes[await socket.SendAsync(bytes)..];
         }
-        catch (Exception fault) when (fault is SocketException or ObjectDisposedException)
+        catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
         {
             // The node has closed the connection, or the run is over.
         }

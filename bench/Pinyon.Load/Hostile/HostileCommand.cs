@@ -7,7 +7,7 @@ namespace Pinyon.Load.Hostile;
 /// <summary>The <c>hostile</c> command, which opens abusive connections to test how a node copes with them.</summary>
 internal static class HostileCommand
 {
-    public static Command Make()
+    public static Command Create()
     {
         var kind = new Argument<string>("kind")
         {
@@ -17,7 +17,7 @@ internal static class HostileCommand
         var address = new Argument<string>("address")
         {
             Description = "The node's peer port, or its HTTP port for: " + string.Join(
-                ", ", HostileKind.All.Where(each => !each.IsMember).Select(each => each.Name)),
+                ", ", HostileKind.All.Where(each => !each.UsesPeerPort).Select(each => each.Name)),
             HelpName = "IP:PORT",
         };
         var connections = new Option<int>("--connections")
@@ -48,10 +48,10 @@ internal static class HostileCommand
     }
 
     private static async Task<int> RunAsync(
-        HostileKind kind, IPEndPoint address, int connections, TimeSpan stay, CancellationToken cancellationToken)
+        HostileKind kind, IPEndPoint address, int connections, TimeSpan duration, CancellationToken cancellationToken)
     {
         const int PerSecond = 1_000;
-        var over = Task.Delay(stay, TimeProvider.System, cancellationToken);
+        var over = Task.Delay(duration, TimeProvider.System, cancellationToken);
         using var clients = new HostileClients();
         await clients.OpenAsync(kind, address, connections, PerSecond, cancellationToken);
         Console.WriteLine($"{clients.Opened} connections are open");

@@ -4,68 +4,68 @@ namespace Pinyon.Load.Hostile;
 
 /// <summary>One kind of abusive client behavior.</summary>
 /// <param name="Name">The name on the command line.</param>
-/// <param name="IsMember">True if the client connects to the peer port, false if it connects to the HTTP port.</param>
+/// <param name="UsesPeerPort">True if the client connects to the peer port, false if it connects to the HTTP port.</param>
 /// <param name="Bytes">The bytes that each connection sends. The connection then stays open and never reads.</param>
 /// <param name="Description">The help text.</param>
-internal sealed record HostileKind(string Name, bool IsMember, byte[] Bytes, string Description)
+internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes, string Description)
 {
     /// <summary>
     /// The key under which the test must store a value of 8 MB, for the kinds that request a large value.
     /// </summary>
-    public const string LongKey = "hostile-long";
+    public const string LargeValueKey = "hostile-long";
 
     /// <summary>
     /// The key under which the test must store a value of 60 KB, for the kinds that request a small value.
     /// </summary>
-    public const string ShortKey = "hostile-short";
+    public const string SmallValueKey = "hostile-short";
 
     private const int Streams = 100;
-    private const int Frame = 1 << 20;
-    private const int Announced = 60_000_000;
+    private const int FrameBytes = 1 << 20;
+    private const int AnnouncedBytes = 60_000_000;
 
     public static HostileKind[] All { get; } =
     [
         Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request and stays"),
         Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's headers"),
-        Client("body", $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {Announced}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
+        Client("body", $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {AnnouncedBytes}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
             "announces a body of 60 MB and sends 1 KB"),
-        Client("reader", $"GET /{LongKey} HTTP/1.1\r\nHost: a\r\n\r\n", "asks for 8 MB and reads nothing"),
+        Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: a\r\n\r\n", "asks for 8 MB and reads nothing"),
         Member("silent", "sends nothing"),
         Member("byte", "sends the first byte of the peer protocol's preface", (byte)'p'),
         Member("preface", "sends the preface of HTTP/2", Http2Bytes.Preface),
         Member("tls", "sends the beginning of a TLS handshake", 0x16, 0x03, 0x01, 0x02),
-        Member("hello", "opens a peer connection and sends no request", LaneBytes.Hello),
+        Member("hello", "opens a peer connection and sends no request", PeerProtocolBytes.Hello),
         Member("frame", "sends 1 MB of a frame, but not its end",
-            [.. LaneBytes.Hello, .. LaneBytes.Frame(1, new byte[Frame - 1], Frame)]),
+            [.. PeerProtocolBytes.Hello, .. PeerProtocolBytes.Frame(1, new byte[FrameBytes - 1], FrameBytes)]),
         Member("unread", "asks for 100 values of 60 KB and reads nothing",
-            [.. LaneBytes.Hello, .. Many(i => LaneBytes.Frame(i, LaneBytes.Request(LaneBytes.Get, ShortKey)))]),
+            [.. PeerProtocolBytes.Hello, .. Repeat(i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))]),
         Member("parked", "asks for 100 values of 8 MB and fetches none",
-            [.. LaneBytes.Hello, .. Many(i => LaneBytes.Frame(i, LaneBytes.Request(LaneBytes.Get, LongKey)))]),
+            [.. PeerProtocolBytes.Hello, .. Repeat(i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, LargeValueKey)))]),
         Member("forged", "replicates a version of the far future",
-            [.. LaneBytes.Hello,
-            .. LaneBytes.Frame(1, LaneBytes.Request(LaneBytes.Replicate, ShortKey, version: ulong.MaxValue))]),
+            [.. PeerProtocolBytes.Hello,
+            .. PeerProtocolBytes.Frame(1, PeerProtocolBytes.Request(PeerProtocolBytes.Replicate, SmallValueKey, version: ulong.MaxValue))]),
         Member("write", "announces a value of 60 MB and sends 1 KB",
-            [.. Http2Bytes.Preface, .. Http2Bytes.Call(1), .. Http2Bytes.FirstChunk(1, Announced, BeginOfWrite())]),
+            [.. Http2Bytes.Preface, .. Http2Bytes.Call(1), .. Http2Bytes.FirstChunk(1, AnnouncedBytes, StartOfWrite())]),
         Member("calls", "begins 100 calls and sends nothing of them",
-            [.. Http2Bytes.Preface, .. Many(i => Http2Bytes.Call((2 * i) + 1))]),
+            [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
         Member("reset", "begins 100 calls and cancels each at once",
-            [.. Http2Bytes.Preface, .. Many(i => CancelledCall((2 * i) + 1))]),
+            [.. Http2Bytes.Preface, .. Repeat(i => CancelledCall((2 * i) + 1))]),
     ];
 
     private static HostileKind Client(string name, string text, string description) =>
-        new(name, IsMember: false, Encoding.ASCII.GetBytes(text), description);
+        new(name, UsesPeerPort: false, Encoding.ASCII.GetBytes(text), description);
 
     private static HostileKind Member(string name, string description, params byte[] bytes) =>
-        new(name, IsMember: true, bytes, description);
+        new(name, UsesPeerPort: true, bytes, description);
 
-    private static byte[] Many(Func<int, byte[]> make) => [.. Enumerable.Range(0, Streams).SelectMany(make)];
+    private static byte[] Repeat(Func<int, byte[]> make) => [.. Enumerable.Range(0, Streams).SelectMany(make)];
 
     private static byte[] CancelledCall(int stream) => [.. Http2Bytes.Call(stream), .. Http2Bytes.Cancel(stream)];
 
-    private static byte[] BeginOfWrite()
+    private static byte[] StartOfWrite()
     {
-        byte[] head = LaneBytes.Request(LaneBytes.Set, LongKey, valueLength: 1);
-        byte[] request = LaneBytes.Request(LaneBytes.Set, LongKey, Announced - head.Length);
+        byte[] head = PeerProtocolBytes.Request(PeerProtocolBytes.Set, LargeValueKey, valueLength: 1);
+        byte[] request = PeerProtocolBytes.Request(PeerProtocolBytes.Set, LargeValueKey, AnnouncedBytes - head.Length);
         return [.. request, .. new byte[1000]];
     }
 }

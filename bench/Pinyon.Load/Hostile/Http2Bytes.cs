@@ -32,14 +32,14 @@ internal static class Http2Bytes
     /// <summary>Returns a DATA frame with the first chunk of a large message.</summary>
     /// <param name="stream">The stream ID of the call, which must be odd.</param>
     /// <param name="announced">The length in bytes that the message claims to have.</param>
-    /// <param name="begin">The first 128 to 16,000 bytes of the message.</param>
-    public static byte[] FirstChunk(int stream, int announced, byte[] begin)
+    /// <param name="firstBytes">The first 128 to 16,000 bytes of the message.</param>
+    public static byte[] FirstChunk(int stream, int announced, byte[] firstBytes)
     {
-        int length = sizeof(int) + begin.Length;
+        int length = sizeof(int) + firstBytes.Length;
         byte[] chunk =
         [
-            0x0A, (byte)(length | 0x80), (byte)(length >> 7), .. LaneBytes.Write(writer => writer.Write(announced)),
-            .. begin,
+            0x0A, (byte)(length | 0x80), (byte)(length >> 7), .. PeerProtocolBytes.Write(writer => writer.Write(announced)),
+            .. firstBytes,
         ];
         byte[] prefix = new byte[5];
         BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), chunk.Length);

@@ -42,7 +42,7 @@ internal sealed class LoadCommand
             + "runs its loader",
     };
 
-    private readonly Option<int> _callers = Whole(
+    private readonly Option<int> _callers = IntegerOption(
         "--callers", 1, 10_000, 32, "Concurrent callers; each waits for a response before its next request");
 
     private readonly Option<double?> _rate = new("--rate")
@@ -53,15 +53,15 @@ internal sealed class LoadCommand
         CustomParser = static result => ValueReaders.Number(1, 1_000_000)(result),
     };
 
-    private readonly Option<double> _seconds = Real("--seconds", 0.1, 86_400, 10, "How long to measure");
+    private readonly Option<double> _seconds = NumberOption("--seconds", 0.1, 86_400, 10, "How long to measure");
 
-    private readonly Option<double> _warmup = Real("--warmup", 0, 3600, 2, "Seconds of load before measuring");
+    private readonly Option<double> _warmup = NumberOption("--warmup", 0, 3600, 2, "Seconds of load before measuring");
 
-    private readonly Option<int> _keys = Whole("--keys", 1, KeyText.MaxKeys, 10_000, "Keys; all are written first");
+    private readonly Option<int> _keys = IntegerOption("--keys", 1, KeyText.MaxKeys, 10_000, "Keys; all are written first");
 
-    private readonly Option<int> _valueSize = Whole("--value-size", 0, 64 << 20, 100, "Bytes of a value");
+    private readonly Option<int> _valueSize = IntegerOption("--value-size", 0, 64 << 20, 100, "Bytes of a value");
 
-    private readonly Option<double> _reads = Real(
+    private readonly Option<double> _reads = NumberOption(
         "--reads", 0, 1, 0.95, "Share of the requests that read; the others write");
 
     private readonly Option<string> _distribution = new("--distribution")
@@ -72,10 +72,10 @@ internal sealed class LoadCommand
         CustomParser = ValueReaders.OneOf("uniform", "zipf"),
     };
 
-    private readonly Option<int> _batch = Whole(
+    private readonly Option<int> _batch = IntegerOption(
         "--batch", 1, 10_000, 1, "Keys of one request; over HTTP only writes can have several");
 
-    private readonly Option<int> _seed = Whole(
+    private readonly Option<int> _seed = IntegerOption(
         "--seed", 0, int.MaxValue, 1, "Seed of the random numbers: the same seed draws the same keys and values");
 
     private readonly Option<bool> _filled = new("--filled")
@@ -114,27 +114,27 @@ internal sealed class LoadCommand
             _http, _peer, _member, _secretFile, _loads, _callers, _rate, _seconds, _warmup, _keys, _valueSize,
             _reads, _distribution, _batch, _seed, _filled, _verify, _pid, _json,
         };
-        Root.Subcommands.Add(HostileCommand.Make());
+        Root.Subcommands.Add(HostileCommand.Create());
         Root.SetAction((parsed, cancellationToken) => run(Read(parsed), cancellationToken));
     }
 
     public RootCommand Root { get; }
 
-    private static Option<int> Whole(string name, int least, int most, int usual, string description) => new(name)
+    private static Option<int> IntegerOption(string name, int min, int max, int defaultValue, string description) => new(name)
     {
         Description = description,
         HelpName = "N",
-        DefaultValueFactory = _ => usual,
-        CustomParser = ValueReaders.WholeNumber(least, most),
+        DefaultValueFactory = _ => defaultValue,
+        CustomParser = ValueReaders.WholeNumber(min, max),
     };
 
-    private static Option<double> Real(string name, double least, double most, double usual, string description) =>
+    private static Option<double> NumberOption(string name, double min, double max, double defaultValue, string description) =>
         new(name)
         {
             Description = description,
             HelpName = "N",
-            DefaultValueFactory = _ => usual,
-            CustomParser = ValueReaders.Number(least, most),
+            DefaultValueFactory = _ => defaultValue,
+            CustomParser = ValueReaders.Number(min, max),
         };
 
     private LoadOptions Read(ParseResult parsed) => new()

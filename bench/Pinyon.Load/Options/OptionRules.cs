@@ -9,20 +9,20 @@ internal static class OptionRules
     private const int MaxRequestBytes = 64 << 20;
 
     /// <summary>Returns one message for each validation error.</summary>
-    public static IReadOnlyList<string> Faults(LoadOptions options) =>
+    public static IReadOnlyList<string> Validate(LoadOptions options) =>
     [
-        .. Targets(options),
-        .. Sizes(options),
+        .. ValidateTargets(options),
+        .. ValidateSizes(options),
         .. options.ProcessIds
             .Where(id => ProcessCpu.Read(id) is null)
             .Select(id => $"--pid {id}: there is no such process under /proc."),
-        .. JsonFile(options.JsonFile),
+        .. ValidateJsonFile(options.JsonFile),
     ];
 
-    private static string[] Targets(LoadOptions options)
+    private static string[] ValidateTargets(LoadOptions options)
     {
-        int ways = new[] { options.Http.Count, options.Peers.Count, options.Members.Count }.Count(count => count > 0);
-        return ways switch
+        int targetKinds = new[] { options.Http.Count, options.Peers.Count, options.Members.Count }.Count(count => count > 0);
+        return targetKinds switch
         {
             0 => ["Nothing to measure: give --http URL, --peer HOST:PORT, or --member NAME=HOST:PORT."],
             > 1 => ["--http, --peer and --member exclude each other: give one of them."],
@@ -35,11 +35,11 @@ internal static class OptionRules
         };
     }
 
-    private static IEnumerable<string> Sizes(LoadOptions options)
+    private static IEnumerable<string> ValidateSizes(LoadOptions options)
     {
-        if (options.Verify && options.ValueSize < ValueText.MinChecked)
+        if (options.Verify && options.ValueSize < ValueText.MinVerifiableSize)
         {
-            yield return $"--verify needs values that can be told apart: --value-size {ValueText.MinChecked} or more.";
+            yield return $"--verify needs values that can be told apart: --value-size {ValueText.MinVerifiableSize} or more.";
         }
 
         if ((long)options.Batch * options.ValueSize > MaxRequestBytes)
@@ -48,7 +48,7 @@ internal static class OptionRules
         }
     }
 
-    private static IEnumerable<string> JsonFile(string? file)
+    private static IEnumerable<string> ValidateJsonFile(string? file)
     {
         if (file is not (null or "-") && !Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(file))))
         {

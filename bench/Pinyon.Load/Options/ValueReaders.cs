@@ -6,22 +6,22 @@ namespace Pinyon.Load.Options;
 /// <summary>Parses the values of options; a bad value is reported in one sentence.</summary>
 internal static class ValueReaders
 {
-    public static Func<ArgumentResult, int> WholeNumber(int least, int most) => result =>
+    public static Func<ArgumentResult, int> WholeNumber(int min, int max) => result =>
         int.TryParse(Text(result), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out int number)
-            && number >= least && number <= most
+            && number >= min && number <= max
             ? number
-            : Fail<int>(result, $"is a whole number from {least} to {most}, not '{Text(result)}'");
+            : Fail<int>(result, $"is a whole number from {min} to {max}, not '{Text(result)}'");
 
-    public static Func<ArgumentResult, double> Number(double least, double most) => result =>
+    public static Func<ArgumentResult, double> Number(double min, double max) => result =>
         double.TryParse(Text(result), NumberStyles.Float, CultureInfo.InvariantCulture, out double number)
-            && number >= least && number <= most
+            && number >= min && number <= max
             ? number
-            : Fail<double>(result, $"is a number from {least} to {most}, not '{Text(result)}'");
+            : Fail<double>(result, $"is a number from {min} to {max}, not '{Text(result)}'");
 
-    public static Func<ArgumentResult, string> OneOf(params string[] words) => result =>
-        words.Contains(Text(result), StringComparer.Ordinal)
+    public static Func<ArgumentResult, string> OneOf(params string[] choices) => result =>
+        choices.Contains(Text(result), StringComparer.Ordinal)
             ? Text(result)
-            : Fail<string>(result, $"is {string.Join(" or ", words)}, not '{Text(result)}'")!;
+            : Fail<string>(result, $"is {string.Join(" or ", choices)}, not '{Text(result)}'")!;
 
     public static Uri[]? Urls(ArgumentResult result) => List(
         result,

@@ -10,12 +10,12 @@ internal sealed class ProgressLine(TextWriter output, bool isTerminal, TimeProvi
     /// <summary>
     /// Prints the progress every second until <paramref name="work"/> completes, then clears the line on a terminal.
     /// </summary>
-    public async Task FollowAsync(Task work, Func<string> tell)
+    public async Task FollowAsync(Task work, Func<string> formatProgress)
     {
         using var timer = new PeriodicTimer(Interval, time);
         while (await Task.WhenAny(work, timer.WaitForNextTickAsync().AsTask()) != work)
         {
-            Show(tell());
+            Show(formatProgress());
         }
 
         Clear();

@@ -37,20 +37,20 @@ internal sealed record Report
 
     public required CpuSummary OwnCpu { get; init; }
 
-    public static Report From(LoadOptions options, CallerFigures figures, TimeSpan elapsed, CpuMeter cpu) => new()
+    public static Report From(LoadOptions options, CallerStatistics statistics, TimeSpan elapsed, CpuMeter cpu) => new()
     {
         Options = options,
         MeasuredSeconds = Math.Round(elapsed.TotalSeconds, 3),
-        Requests = figures.Requests,
-        RequestsPerSecond = Math.Round(figures.Requests / elapsed.TotalSeconds, 1),
-        ReadRequests = figures.Reads,
-        Items = figures.Items,
-        ItemsPerSecond = Math.Round(figures.Items / elapsed.TotalSeconds, 1),
-        Misses = figures.Misses,
-        LatencyMilliseconds = LatencySummary.From(figures.Latency),
-        ErrorCount = figures.Errors.Values.Sum(),
-        Errors = figures.Errors,
-        ServerCpu = cpu.Servers() is { } servers ? CpuSummary.From(servers, figures.Requests, elapsed) : null,
-        OwnCpu = CpuSummary.From(cpu.Own, figures.Requests, elapsed),
+        Requests = statistics.Requests,
+        RequestsPerSecond = Math.Round(statistics.Requests / elapsed.TotalSeconds, 1),
+        ReadRequests = statistics.Reads,
+        Items = statistics.Items,
+        ItemsPerSecond = Math.Round(statistics.Items / elapsed.TotalSeconds, 1),
+        Misses = statistics.Misses,
+        LatencyMilliseconds = LatencySummary.From(statistics.Latency),
+        ErrorCount = statistics.Errors.Values.Sum(),
+        Errors = statistics.Errors,
+        ServerCpu = cpu.GetServerTime() is { } servers ? CpuSummary.From(servers, statistics.Requests, elapsed) : null,
+        OwnCpu = CpuSummary.From(cpu.Own, statistics.Requests, elapsed),
     };
 }

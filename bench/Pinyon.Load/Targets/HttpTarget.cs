@@ -50,12 +50,12 @@ internal sealed class HttpTarget : ITarget
         {
             return new Outcome(Outcome.TimedOut);
         }
-        catch (HttpRequestException fault) when (fault.HttpRequestError is HttpRequestError.ConnectionError
+        catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.ConnectionError
             or HttpRequestError.NameResolutionError)
         {
             return new Outcome(Outcome.Unreachable);
         }
-        catch (Exception fault) when (fault is HttpRequestException or IOException)
+        catch (Exception exception) when (exception is HttpRequestException or IOException)
         {
             return new Outcome("connection broke");
         }
@@ -76,11 +76,11 @@ internal sealed class HttpTarget : ITarget
         byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
         return response.StatusCode switch
         {
-            HttpStatusCode.OK when _verifies && !SdcsMember.TryRead(body, key, _values) =>
+            HttpStatusCode.OK when _verifies && !SdcsJson.IsValidResponse(body, key, _values) =>
                 new Outcome(Outcome.WrongValue),
             HttpStatusCode.OK => default,
             HttpStatusCode.NotFound => new Outcome(Misses: 1),
-            _ => Refused(response),
+            _ => ToErrorOutcome(response),
         };
     }
 
@@ -88,15 +88,15 @@ internal sealed class HttpTarget : ITarget
     {
         using var message = new HttpRequestMessage(HttpMethod.Post, _servers[request.Server])
         {
-            Content = new ByteArrayContent(SdcsMember.WriteObject(request, _values))
+            Content = new ByteArrayContent(SdcsJson.WriteObject(request, _values))
             {
                 Headers = { ContentType = new("application/json") },
             },
         };
         using HttpResponseMessage response = await _http.SendAsync(message, cancellationToken);
         await response.Content.CopyToAsync(Stream.Null, cancellationToken);
-        return response.StatusCode == HttpStatusCode.OK ? default : Refused(response);
+        return response.StatusCode == HttpStatusCode.OK ? default : ToErrorOutcome(response);
     }
 
-    private static Outcome Refused(HttpResponseMessage response) => new($"HTTP {(int)response.StatusCode}");
+    private static Outcome ToErrorOutcome(HttpResponseMessage response) => new($"HTTP {(int)response.StatusCode}");
 }

@@ -13,7 +13,7 @@ namespace Pinyon.Load.Targets;
 internal sealed class NodeTarget : ITarget
 {
     private const string Name = "load";
-    private const string Nowhere = "127.0.0.1:1";
+    private const string UnusedAddress = "127.0.0.1:1";
 
     private readonly PeerIdentity? _identity;
     private readonly PeerTransport _transport;
@@ -27,11 +27,11 @@ internal sealed class NodeTarget : ITarget
     {
         _identity = options.SecretFile is null ? null : PeerIdentity.FromSecret(Name, options.SecretFile);
         _transport = new PeerTransport(new PeeringOptions { Identity = _identity });
-        Member[] others = [.. options.Members.Select(MemberOf)];
+        Member[] others = [.. options.Members.Select(ParseMember)];
         _node = new PinyonNode(new PinyonNodeOptions
         {
             Name = Name,
-            Membership = new StaticMembership([.. others, new Member(Name, Nowhere)]),
+            Membership = new StaticMembership([.. others, new Member(Name, UnusedAddress)]),
             Transport = _transport,
             RequestTimeout = LoadOptions.Timeout,
             MemoryBytes = 16 << 20,
@@ -50,7 +50,7 @@ internal sealed class NodeTarget : ITarget
     public bool SharesEntries => true;
 
     /// <summary>Parses a member from <c>NAME=HOST:PORT</c>.</summary>
-    public static Member MemberOf(string text)
+    public static Member ParseMember(string text)
     {
         int sign = text.IndexOf('=', StringComparison.Ordinal);
         return new Member(text[..sign], text[(sign + 1)..]);
@@ -67,9 +67,9 @@ internal sealed class NodeTarget : ITarget
                 _ => await ReadManyAsync(request, cancellationToken),
             };
         }
-        catch (CacheException fault)
+        catch (CacheException exception)
         {
-            return Fault(fault);
+            return ToErrorOutcome(exception);
         }
     }
 
@@ -80,17 +80,17 @@ internal sealed class NodeTarget : ITarget
         _identity?.Dispose();
     }
 
-    private static Outcome Fault(CacheException fault) => new(fault.Failure switch
+    private static Outcome ToErrorOutcome(CacheException exception) => new(exception.Failure switch
     {
         CacheFailure.OwnerUnreachable => Outcome.Unreachable,
         CacheFailure.TimedOut => Outcome.TimedOut,
-        _ => $"failed: {fault.Failure}",
+        _ => $"failed: {exception.Failure}",
     });
 
     private async ValueTask<Outcome> ReadAsync(int number, CancellationToken cancellationToken)
     {
         CacheEntry? entry = await _group.GetIfPresentAsync(_keys[number], cancellationToken);
-        return Judge(number, entry) ? new Outcome(Misses: entry is null ? 1 : 0) : new Outcome(Outcome.WrongValue);
+        return IsValid(number, entry) ? new Outcome(Misses: entry is null ? 1 : 0) : new Outcome(Outcome.WrongValue);
     }
 
     private async ValueTask<Outcome> ReadManyAsync(LoadRequest request, CancellationToken cancellationToken)
@@ -99,10 +99,10 @@ internal sealed class NodeTarget : ITarget
         IReadOnlyList<BatchGetResult> results = await _group.GetManyAsync(keys, cancellationToken);
         if (results.FirstOrDefault(result => result.Error is not null).Error is { } error)
         {
-            return Fault(error);
+            return ToErrorOutcome(error);
         }
 
-        return results.Index().All(result => Judge(request.Keys[result.Index], result.Item.Entry))
+        return results.Index().All(result => IsValid(request.Keys[result.Index], result.Item.Entry))
             ? new Outcome(Misses: results.Count(result => result.Entry is null))
             : new Outcome(Outcome.WrongValue);
     }
@@ -113,9 +113,9 @@ internal sealed class NodeTarget : ITarget
             [.. request.Keys.Select(number => KeyValuePair.Create(
                 _keys[number], new CacheValue(_values.ToBytes(number, request.Nonce))))],
             cancellationToken);
-        return results.FirstOrDefault(result => !result.IsStored).Error is { } error ? Fault(error) : default;
+        return results.FirstOrDefault(result => !result.IsStored).Error is { } error ? ToErrorOutcome(error) : default;
     }
 
-    private bool Judge(int number, in CacheEntry? entry) =>
-        !_verifies || entry is null || _values.IsOneOf(number, entry.Value.Value.Span);
+    private bool IsValid(int number, in CacheEntry? entry) =>
+        !_verifies || entry is null || _values.IsValid(number, entry.Value.Value.Span);
 }

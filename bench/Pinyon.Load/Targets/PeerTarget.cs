@@ -44,19 +44,19 @@ internal sealed class PeerTarget : ITarget
 
     public async ValueTask<Outcome> SendAsync(LoadRequest request, CancellationToken cancellationToken)
     {
-        PeerRequest question = _loads && request.IsRead ? MakeLoad() : new PeerRequest(
+        PeerRequest peerRequest = _loads && request.IsRead ? CreateLoadRequest() : new PeerRequest(
             request.IsRead ? PeerOperation.Get : PeerOperation.Set,
             Group,
             request.IsRead ? ReadHeader : WriteHeader,
-            MakeItems(request));
+            CreateItems(request));
         try
         {
-            PeerReply reply = await _peers[request.Server].SendAsync(question, LoadOptions.Timeout, cancellationToken);
-            return Judge(request, reply);
+            PeerReply reply = await _peers[request.Server].SendAsync(peerRequest, LoadOptions.Timeout, cancellationToken);
+            return Validate(request, reply);
         }
-        catch (PeerException fault)
+        catch (PeerException exception)
         {
-            return new Outcome(fault.Failure switch
+            return new Outcome(exception.Failure switch
             {
                 PeerFailure.Unreachable => Outcome.Unreachable,
                 PeerFailure.TimedOut => Outcome.TimedOut,
@@ -73,14 +73,14 @@ internal sealed class PeerTarget : ITarget
     }
 
     /// <summary>Creates a load request for a key that was never requested before.</summary>
-    private PeerRequest MakeLoad()
+    private PeerRequest CreateLoadRequest()
     {
         byte[] key = BitConverter.GetBytes(Interlocked.Increment(ref _lastKey));
         PeerHeader header = ReadHeader with { WaitMilliseconds = (long)LoadOptions.Timeout.TotalMilliseconds };
         return new PeerRequest(PeerOperation.Load, LoadedGroup, header, [new PeerItem(new CacheKey(key))]);
     }
 
-    private PeerItem[] MakeItems(LoadRequest request)
+    private PeerItem[] CreateItems(LoadRequest request)
     {
         var items = new PeerItem[request.Keys.Count];
         for (int i = 0; i < items.Length; i++)
@@ -94,7 +94,7 @@ internal sealed class PeerTarget : ITarget
         return items;
     }
 
-    private Outcome Judge(LoadRequest request, PeerReply reply)
+    private Outcome Validate(LoadRequest request, PeerReply reply)
     {
         int misses = 0;
         for (int i = 0; i < reply.Results.Length; i++)
@@ -103,7 +103,7 @@ internal sealed class PeerTarget : ITarget
             switch (result.Status)
             {
                 case PeerStatus.Found when request.IsRead:
-                    if (_verifies && !_values.IsOneOf(request.Keys[i], result.Value.Span))
+                    if (_verifies && !_values.IsValid(request.Keys[i], result.Value.Span))
                     {
                         return new Outcome(Outcome.WrongValue);
                     }

@@ -18,19 +18,19 @@ internal sealed class ValueText
     // consists only of padding.
 
     /// <summary>The minimum size in bytes of a value that can be verified.</summary>
-    public const int MinChecked = KeyText.MaxLength + 1 + ChecksumLength;
+    public const int MinVerifiableSize = KeyText.MaxLength + 1 + ChecksumLength;
 
     private const int ChecksumLength = 8;
     private const int Variety = 4096;
 
-    private readonly byte[] _filling;
+    private readonly byte[] _padding;
     private readonly int _size;
 
     public ValueText(int size, Random random)
     {
         _size = size;
-        _filling = new byte[size + Variety];
-        random.GetItems("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"u8, _filling);
+        _padding = new byte[size + Variety];
+        random.GetItems("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"u8, _padding);
     }
 
     public int Size => _size;
@@ -39,8 +39,8 @@ internal sealed class ValueText
     public void Write(int key, uint nonce, Span<byte> destination)
     {
         Span<byte> value = destination[.._size];
-        _filling.AsSpan((int)(nonce % Variety), _size).CopyTo(value);
-        if (_size < MinChecked)
+        _padding.AsSpan((int)(nonce % Variety), _size).CopyTo(value);
+        if (_size < MinVerifiableSize)
         {
             return;
         }
@@ -58,13 +58,13 @@ internal sealed class ValueText
     }
 
     /// <summary>Whether a value has the right size, begins with its key and ends with its checksum.</summary>
-    public bool IsOneOf(int key, ReadOnlySpan<byte> value)
+    public bool IsValid(int key, ReadOnlySpan<byte> value)
     {
         Span<byte> name = stackalloc byte[KeyText.MaxLength + 1];
         int length = KeyText.Write(key, name);
         name[length++] = (byte)' ';
         return value.Length == _size
-            && _size >= MinChecked
+            && _size >= MinVerifiableSize
             && value.StartsWith(name[..length])
             && Utf8Parser.TryParse(value[^ChecksumLength..], out uint checksum, out int parsed, 'x')
             && parsed == ChecksumLength

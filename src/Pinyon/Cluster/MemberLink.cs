@@ -166,7 +166,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.
     /// </summary>
     /// <inheritdoc cref="IPeer.SendAsync"/>
-    public ValueTask<PeerReply> AskAsync(
+    public ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (State is LinkState.Down) return ValueTask.FromException<PeerReply>(CreateDownException());

@@ -282,8 +282,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         if (isUnchanged) return;
 
         int self = snapshot.IndexOf(before.Self.Name);
-        Member me = self < 0 ? before.Self : snapshot.Members[self];
-        await PublishAsync(before, PrepareView(snapshot, me, before));
+        Member localMember = self < 0 ? before.Self : snapshot.Members[self];
+        await PublishAsync(before, PrepareView(snapshot, localMember, before));
     }
 
     // Pings the members that the membership provider suspects. A replica preserves its entries during failover only if

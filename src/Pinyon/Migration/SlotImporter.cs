@@ -156,8 +156,8 @@ internal sealed class SlotImporter(
             ? migration.Slots
             : migration.IsOffer ? migration.Slots.Where(current.IsFirstReachable)
             : SlotSet.Empty;
-        uint side = resurrectionGuard.GetOutageReport(migration.Sender);
-        return new PeerResult(PeerStatus.Found, accepted.IsEmpty ? default : accepted.ToBytes(), side, Version: RunId);
+        uint partitionRank = resurrectionGuard.GetOutageReport(migration.Sender);
+        return new PeerResult(PeerStatus.Found, accepted.IsEmpty ? default : accepted.ToBytes(), partitionRank, Version: RunId);
     }
 
     // Handles a warning that this node's old entries may have been removed during its outage (ResurrectionGuard). This
@@ -311,7 +311,7 @@ internal sealed class SlotImporter(
         (SlotSet served, SlotSet shared) = (SlotSet.Empty, _multiOwnerSlots);
         foreach ((_, SlotSet slots) in replies) (served, shared) = (served | slots, shared | (served & slots));
         _multiOwnerSlots = shared;
-        lock (_lock) _slotsByCurrentOwner = replies.Where(answer => !answer.Value.IsEmpty).ToDictionary();
+        lock (_lock) _slotsByCurrentOwner = replies.Where(memberSlots => !memberSlots.Value.IsEmpty).ToDictionary();
         return view.States.GetSlots(SlotState.Importing) - served;
     }
 
@@ -332,7 +332,7 @@ internal sealed class SlotImporter(
             {
                 // A leaving node omits its name, so that members do not migrate slots to it.
                 if (node.IsLeaving) import = import with { Sender = "" };
-                PeerReply reply = await link.AskAsync(CreateRequest(import), ReplyTimeout, CancellationToken.None);
+                PeerReply reply = await link.SendAsync(CreateRequest(import), ReplyTimeout, CancellationToken.None);
                 if (import.IsStarting) await RecordCurrentOwnerAsync(link.Member, ReadSlots(reply));
                 if (reply.Results[0].Status is PeerStatus.Busy
                     && import.IsStarting

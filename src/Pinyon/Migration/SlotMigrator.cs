@@ -401,7 +401,7 @@ internal sealed class SlotMigrator(
             PeerRequest request = message.ToRequest(view.RingChecksum, clock, notAfter);
             try
             {
-                PeerResult result = (await link.AskAsync(request, ReplyTimeout, CancellationToken.None)).Results[0];
+                PeerResult result = (await link.SendAsync(request, ReplyTimeout, CancellationToken.None)).Results[0];
                 link.IsLeaving = result.Status is PeerStatus.NotFound;
                 resurrectionGuard.OnOutageReport(name, result.Flags);
                 return result;

@@ -27,7 +27,7 @@ internal sealed class NearCache : IDisposable
     private const int StripeCount = 1024;
 
     /// <summary>The divisor of the near cache's memory that gives the maximum size of one entry (1/16).</summary>
-    private const int MaxEntryDivisor = 16;
+    private const int MaxEntrySizeDivisor = 16;
 
     private readonly int _maxEntryBytes;
     private readonly EntryStore _store;
@@ -40,7 +40,7 @@ internal sealed class NearCache : IDisposable
     /// <param name="bytes">The memory budget for all near-cache entries, in bytes.</param>
     public NearCache(long bytes)
     {
-        _maxEntryBytes = (int)Math.Min(bytes / MaxEntryDivisor, StoreOptions.MaxValueBytesLimit);
+        _maxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
         _store = new EntryStore(new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes });
     }
 

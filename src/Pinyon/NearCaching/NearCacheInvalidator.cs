@@ -139,7 +139,7 @@ internal sealed class NearCacheInvalidator(
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
         try
         {
-            PeerReply reply = await link.AskAsync(
+            PeerReply reply = await link.SendAsync(
                 new PeerRequest(PeerOperation.Invalidate, group, header, keys),
                 AcknowledgementTimeout,
                 CancellationToken.None);

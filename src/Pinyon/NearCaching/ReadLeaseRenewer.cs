@@ -53,7 +53,7 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
         };
         try
         {
-            PeerReply reply = await link.AskAsync(
+            PeerReply reply = await link.SendAsync(
                 new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, header, []),
                 RenewalTimeout,
                 _disposed.Token);

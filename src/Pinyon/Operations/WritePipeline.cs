@@ -110,10 +110,10 @@ internal sealed class WritePipeline(
             ClusterView view = views.Current;
             bool isMoved = view.ShouldRedirect(slot, request.Header, out results[i]);
             bool mayWrite = !isMoved && !FallbackWritePolicy.IsRefused(view, request, i, out results[i]);
-            bool isPassedOn = mayWrite
+            bool isRedirected = mayWrite
                 && node.IsLeaving
                 && FallbackWritePolicy.TryRedirectToNextFallback(view, request, slot, out results[i]);
-            if (mayWrite && !isPassedOn)
+            if (mayWrite && !isRedirected)
             {
                 isAnyAdmitted = true;
                 continue;

@@ -136,7 +136,7 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
         var header = new PeerHeader(views.Current.RingChecksum, now, IsFinal: IsForCurrentOwner, _notAfter);
         foreach (ref readonly PeerItem item in items.AsSpan()) BytesSent += item.Key.Bytes.Length + item.Length;
         var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
-        return replica.AskAsync(request, deadline.Remaining, cancellationToken);
+        return replica.SendAsync(request, deadline.Remaining, cancellationToken);
     }
 
     // Returns true if the replica rejected an entry as past its deadline only because the replica's clock is ahead,
@@ -144,8 +144,8 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     // An entry that was rejected because of its version is never retried.
     private bool ShouldRetry(in PeerResult result)
     {
-        bool isLateByClock = result.Status is PeerStatus.DeadlineExceeded && result.Version > _notAfter;
-        if (isLateByClock) _replicaClock = Math.Max(_replicaClock, result.Version);
-        return isLateByClock;
+        bool isReplicaClockAhead = result.Status is PeerStatus.DeadlineExceeded && result.Version > _notAfter;
+        if (isReplicaClockAhead) _replicaClock = Math.Max(_replicaClock, result.Version);
+        return isReplicaClockAhead;
     }
 }

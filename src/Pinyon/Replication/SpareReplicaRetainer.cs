@@ -86,7 +86,7 @@ internal sealed class SpareReplicaRetainer(
         try
         {
             PeerRequest request = new ImportRequest(SlotSet.Empty).ToRequest(ringChecksum, node.Clock.Now);
-            PeerReply reply = await owner.AskAsync(request, ReplyTimeout, CancellationToken.None);
+            PeerReply reply = await owner.SendAsync(request, ReplyTimeout, CancellationToken.None);
             PeerResult result = reply.Results[0];
             bool hasRestarted = owner.RestartCount != spare.OwnerRestartCount
                 || (owner.Member.RunId != 0 && owner.Member.RunId != result.Version);

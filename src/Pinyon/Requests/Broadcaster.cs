@@ -104,13 +104,13 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         async Task<ulong> SendToMemberAsync(MemberLink link)
         {
-            ItemOutcome answer =
+            ItemOutcome outcome =
                 FailureMapper.ResolveStatus(await SendAsync(link, request, deadline, cancellationToken));
 
             // A lite member may have different groups. If it lacks this group, it has nothing to invalidate.
-            if (link.Member.Weight == 0 && answer.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
-            if (answer.Error is { } error) failed.Enqueue(new MemberFailure(link, error));
-            return answer.Result.Version;
+            if (link.Member.Weight == 0 && outcome.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
+            if (outcome.Error is { } error) failed.Enqueue(new MemberFailure(link, error));
+            return outcome.Result.Version;
         }
 
         async Task<ulong> ExecuteLocallyAsync()
@@ -168,11 +168,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     {
         for (int attempt = 1; ; attempt++)
         {
-            ItemOutcome answer;
+            ItemOutcome outcome;
             try
             {
-                PeerReply reply = await link.AskAsync(request, deadline.Remaining, cancellationToken);
-                answer = FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]);
+                PeerReply reply = await link.SendAsync(request, deadline.Remaining, cancellationToken);
+                outcome = FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]);
             }
             catch (PeerException exception)
             {
@@ -180,16 +180,16 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                     default, FailureMapper.ToException(exception, request.Operation, request.Items[0]));
             }
 
-            if (answer.Result.Status is not PeerStatus.DeadlineExceeded || attempt == PeerRequest.MaxDeadlineRejections
+            if (outcome.Result.Status is not PeerStatus.DeadlineExceeded || attempt == PeerRequest.MaxDeadlineRejections
                 || deadline.Remaining == default)
             {
-                return answer;
+                return outcome;
             }
 
             // The member rejected the request as past its deadline because its clock is ahead. Retry with a deadline
             // based on the clock value in its reply.
             ulong now = node.Clock.Now;
-            ulong notAfter = HybridClock.Add(Math.Max(now, answer.Result.Version), deadline.Remaining);
+            ulong notAfter = HybridClock.Add(Math.Max(now, outcome.Result.Version), deadline.Remaining);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
         }
     }

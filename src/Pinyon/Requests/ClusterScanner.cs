@@ -103,14 +103,14 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
 
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
         var item = new PeerItem { Scan = scan };
-        ItemOutcome answer;
+        ItemOutcome outcome;
         try
         {
-            PeerReply reply = await link.AskAsync(
+            PeerReply reply = await link.SendAsync(
                 new PeerRequest(PeerOperation.Scan, _localGroup.Name, header, [item]),
                 deadline.Remaining,
                 cancellationToken);
-            answer = FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], PeerOperation.Scan, item));
+            outcome = FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], PeerOperation.Scan, item));
         }
         catch (PeerException exception)
         {
@@ -118,7 +118,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         }
 
         // Require the position to increase, so that a faulty member cannot make the scan loop forever.
-        return answer switch
+        return outcome switch
         {
             { Error: { } error } => throw error,
             { Result.Page: { } page } when page.NextCursor == 0 || page.NextCursor > scan.Cursor => page,

@@ -51,11 +51,11 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         HashSet<MemberLink> unresponsive = [];
         for (int index = 0; index < call.Outcomes.Length; index++)
         {
-            ItemOutcome answer = call.Outcomes[index];
+            ItemOutcome outcome = call.Outcomes[index];
             int slot = call.Items[index].Key.Slot;
-            if (answer.IsRefused) possiblyRecovered.UnionWith(call.View.GetPrecedingLinks(slot, answer.Rank));
-            if (!IsInDoubtWrite(call, answer) || answer.FailedLink is not { } link) continue;
-            (answer.WasUnresponsive ? unresponsive : broken).Add(link);
+            if (outcome.IsRefused) possiblyRecovered.UnionWith(call.View.GetPrecedingLinks(slot, outcome.Rank));
+            if (!IsInDoubtWrite(call, outcome) || outcome.FailedLink is not { } link) continue;
+            (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
         }
 
         await Task.WhenAll(possiblyRecovered.Union(broken).Select(link => link.ProbeAsync()));
@@ -80,21 +80,21 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// <summary>
     /// Returns whether the item is a write that the unreachable member may have applied or may still apply.
     /// </summary>
-    private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome answer) =>
-        answer.MayBeApplied && call.Operation.IsWrite();
+    private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome outcome) =>
+        outcome.MayBeApplied && call.Operation.IsWrite();
 
     private static RequestTarget? SelectRetryTarget(RoutedRequest call, int index, HashSet<MemberLink> broken)
     {
-        ItemOutcome answer = call.Outcomes[index];
-        if (!answer.NeedsFailover) return null;
-        bool mayBeApplied = IsInDoubtWrite(call, answer) && answer.FailedLink is { } link && broken.Contains(link);
+        ItemOutcome outcome = call.Outcomes[index];
+        if (!outcome.NeedsFailover) return null;
+        bool mayBeApplied = IsInDoubtWrite(call, outcome) && outcome.FailedLink is { } link && broken.Contains(link);
         if (mayBeApplied) return null;
 
-        if (IsInDoubtWrite(call, answer)) call.SaveFirstError(index);
+        if (IsInDoubtWrite(call, outcome)) call.SaveFirstError(index);
 
         RequestTarget next = call.GetTarget(index);
-        bool isRefusalFinal = answer.IsRefused
-            && next.Rank >= answer.Rank
+        bool isRefusalFinal = outcome.IsRefused
+            && next.Rank >= outcome.Rank
             && call.Operation.DependsOnEntry(call.Items[index]);
         return isRefusalFinal ? null : next;
     }

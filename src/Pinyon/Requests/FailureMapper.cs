@@ -63,8 +63,8 @@ internal static class FailureMapper
     /// Converts an outcome with a failure status, such as "moved" or "busy", into an outcome with the matching
     /// exception. Other outcomes are returned unchanged.
     /// </summary>
-    public static ItemOutcome ResolveStatus(ItemOutcome answer) =>
-        answer.Error is not null ? answer : answer.Result.Status switch
+    public static ItemOutcome ResolveStatus(ItemOutcome outcome) =>
+        outcome.Error is not null ? outcome : outcome.Result.Status switch
         {
             PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
             PeerStatus.DeadlineExceeded => Fail(
@@ -74,7 +74,7 @@ internal static class FailureMapper
                 Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
             PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
             PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
-            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(answer.Result.Value.Span)),
+            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(outcome.Result.Value.Span)),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
                 "The key's owner is overloaded: it could not start the load in time, "
@@ -83,7 +83,7 @@ internal static class FailureMapper
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
-            _ => answer,
+            _ => outcome,
         };
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.

@@ -165,7 +165,7 @@ internal sealed class PeerRequestSender(
     private ValueTask<PeerReply> SendAsync(
         RoutedRequest call, RequestTarget target, PeerRequest request, CancellationToken cancellationToken) =>
         target.Link is { } link
-            ? link.AskAsync(request, call.Deadline.Remaining, cancellationToken)
+            ? link.SendAsync(request, call.Deadline.Remaining, cancellationToken)
             : SendToUnknownMemberAsync(call, target, request, cancellationToken);
 
     private async ValueTask<PeerReply> SendToUnknownMemberAsync(
@@ -187,7 +187,7 @@ internal sealed class PeerRequestSender(
                 exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, WasNeverSent: false };
             if (isBroken && call.Operation.IsWrite() && call.IsSmallAndUnconditional)
             {
-                await ThrowIfGoneAsync(peer, call.Deadline, cancellationToken);
+                await ThrowIfExitedAsync(peer, call.Deadline, cancellationToken);
             }
 
             throw;
@@ -196,7 +196,7 @@ internal sealed class PeerRequestSender(
 
     // Pings a member outside this node's view, and throws if its process has exited. That exception tells the caller
     // that a plain write is safe to retry. For known members, the link provides this information.
-    private async Task ThrowIfGoneAsync(IPeer peer, Deadline deadline, CancellationToken cancellationToken)
+    private async Task ThrowIfExitedAsync(IPeer peer, Deadline deadline, CancellationToken cancellationToken)
     {
         var header = new PeerHeader(RingChecksum: 0, node.Clock.Now, IsFinal: false, NotAfter: 0);
         try

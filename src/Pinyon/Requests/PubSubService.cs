@@ -106,7 +106,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         {
             // A process that has exited has no subscribers, but the member may have restarted since, so ping it first.
             if (link.HasExited) await link.ProbeAsync().WaitAsync(cancellationToken);
-            using PeerReply reply = await link.AskAsync(request, timeout, cancellationToken);
+            using PeerReply reply = await link.SendAsync(request, timeout, cancellationToken);
             return reply.Results[0].Status is PeerStatus.Busy
                 ? new CacheException(
                     CacheFailure.Busy, $"The subscribers are busy with {MaxConcurrentMessages} messages.")

@@ -147,7 +147,7 @@ internal sealed class RequestRouter(
 
         // 2. Follow redirects and fail over for the items that the first round did not resolve.
         await ResolveRemainingAsync(call, cancellationToken);
-        LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(answer => answer.IsFallbackRead(call.Operation)));
+        LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(outcome => outcome.IsFallbackRead(call.Operation)));
         return call.Outcomes;
     }
 
@@ -164,7 +164,7 @@ internal sealed class RequestRouter(
             try
             {
                 PeerRequestSender.SentRequest sent = _sender.CreateRequest(call, pending, target, attempts: 1);
-                PeerReply reply = await link.AskAsync(sent.Request, call.Deadline.Remaining, cancellationToken);
+                PeerReply reply = await link.SendAsync(sent.Request, call.Deadline.Remaining, cancellationToken);
                 bool isReadyForCaller = call.StreamsLargeValue || !reply.IsStreamed;
                 if (!isReadyForCaller) reply = await _sender.ReadToEndAsync(call, reply, cancellationToken);
                 pending = _sender.ProcessReply(call, pending, target, sent, reply);
@@ -186,9 +186,9 @@ internal sealed class RequestRouter(
         }
 
         if (!call.IsFound(0)) await ResolveRemainingAsync(call, cancellationToken);
-        ItemOutcome answer = call.Outcomes[0];
-        if (answer.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
-        return answer.Error is { } error ? throw error : convertResult(answer.Result);
+        ItemOutcome outcome = call.Outcomes[0];
+        if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
+        return outcome.Error is { } error ? throw error : convertResult(outcome.Result);
     }
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
@@ -199,7 +199,7 @@ internal sealed class RequestRouter(
         // 2b. Resend items whose member was unreachable to the member that serves the slot now. That member may
         // redirect them again.
         for (int i = 0;
-            i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static answer => answer.NeedsFailover);
+            i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
         {
             List<Batch<RequestTarget>> next = await _failover.PlanRetriesAsync(call, cancellationToken);
@@ -212,9 +212,9 @@ internal sealed class RequestRouter(
         // error, because that attempt may have been applied.
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
-            ItemOutcome answer = FailureMapper.ResolveStatus(call.Outcomes[i]);
-            CacheException? error = answer.Error is null ? null : call.FirstErrors?[i] ?? answer.Error;
-            call.Outcomes[i] = answer with { Error = error };
+            ItemOutcome outcome = FailureMapper.ResolveStatus(call.Outcomes[i]);
+            CacheException? error = outcome.Error is null ? null : call.FirstErrors?[i] ?? outcome.Error;
+            call.Outcomes[i] = outcome with { Error = error };
         }
     }
 

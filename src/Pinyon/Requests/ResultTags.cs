@@ -15,8 +15,8 @@ internal static class ResultTags
         static result => SnakeCase<PeerStatus>.Of(result.Status);
 
     /// <summary>Maps the outcomes of a batch to a result tag: the first failure, or "done" if no item failed.</summary>
-    public static Func<ItemOutcome[], string> ForBatch { get; } = static answers =>
-        Array.Find(answers, answer => answer.Error is not null).Error is { } error
+    public static Func<ItemOutcome[], string> ForBatch { get; } = static outcomes =>
+        Array.Find(outcomes, outcome => outcome.Error is not null).Error is { } error
             ? SnakeCase<CacheFailure>.Of(error.Failure)
             : RequestMeasurement.Done;
 }

@@ -8,9 +8,9 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 /// <param name="Except">Types that are allowed although they match a forbidden pattern.</param>
 internal sealed record FolderRule(string Folder, string[] Forbidden, params string[] Except)
 {
-    public IEnumerable<string> Faults(IEnumerable<Usage> usages) =>
+    public IEnumerable<string> FindViolations(IEnumerable<Usage> usages) =>
         from usage in usages
         where Usage.IsWithin(usage.From, Folder) && !Except.Contains(usage.Type, StringComparer.Ordinal)
         where Array.Exists(Forbidden, usage.IsOf)
-        select $"{usage.Place}: {Folder} may not use {usage.Type}";
+        select $"{usage.Location}: {Folder} may not use {usage.Type}";
 }

@@ -8,7 +8,7 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 internal sealed record ProjectRule(string Project, string[] References, string[] Packages, string[] Frameworks)
 {
     /// <summary>Returns a message for each reference of the project that this rule does not allow.</summary>
-    public IEnumerable<string> Faults(ProjectFile project) =>
+    public IEnumerable<string> FindViolations(ProjectFile project) =>
     [
         .. Beyond(project.References, References, "the project"),
         .. Beyond(project.Packages, Packages, "the package"),

@@ -1,10 +1,10 @@
 namespace Pinyon.Architecture.Tests.Dependencies;
 
 /// <summary>One use of a Pinyon type by another type.</summary>
-/// <param name="Place">The file and line, or the using type if only metadata is available.</param>
+/// <param name="Location">The file and line, or the using type if only metadata is available.</param>
 /// <param name="User">The type that has the dependency.</param>
 /// <param name="Used">The type that is used.</param>
-internal readonly record struct Usage(string Place, TypeName User, TypeName Used)
+internal readonly record struct Usage(string Location, TypeName User, TypeName Used)
 {
     public string From => User.Namespace;
 

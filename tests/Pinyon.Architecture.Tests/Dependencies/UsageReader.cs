@@ -25,7 +25,7 @@ internal static class UsageReader
                 // The unbound type argument in typeof(T<>) has no namespace.
                 TypeName used = new(type.ContainingNamespace?.ToDisplayString() ?? "", type.Name);
                 if (used.IsOurs && UserOf(node) is var user && used.Namespace != user.Namespace)
-                    yield return new Usage(SourceFile.PlaceOf(node), user, used);
+                    yield return new Usage(SourceFile.GetLocation(node), user, used);
             }
         }
     }

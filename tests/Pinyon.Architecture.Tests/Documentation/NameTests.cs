@@ -29,7 +29,7 @@ public sealed partial class NameTests
         "doc/http-grpc-status-mapping.md", "doc/statuscodes.md",
     ];
 
-    private static readonly Lazy<OwnNames> Ours = new(() => new OwnNames(SourceTree.Current.Files));
+    private static readonly Lazy<RepositoryNames> Ours = new(() => new RepositoryNames(SourceTree.Current.Files));
 
     // Decision records and the change log are excluded, because they use historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
@@ -38,7 +38,7 @@ public sealed partial class NameTests
 
     [Fact]
     public void Pages_EveryQuotedName_Exists() =>
-        Pages.SelectMany(page => Faults(page, Ours.Value)).ShouldBeOnly(KnownFaults.Read("Documentation/Known.txt"));
+        Pages.SelectMany(page => FindViolations(page, Ours.Value)).ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
 
     [Theory]
     [InlineData("`Flight`")]
@@ -48,7 +48,7 @@ public sealed partial class NameTests
     [InlineData("`GET /pine`, `--max-body`, `text/plain`, `MB`, `await`, `PINYON__NAME`, `HttpClient`")]
     [InlineData("```\nHttp goes to Loading/Flight ► Flight\n```")]
     [InlineData("```csharp\nNobodyChecksThis();\n```")]
-    public void Faults_PageThatNamesWhatExists_AreNone(string page) => FaultsIn(page).ShouldBeEmpty();
+    public void Violations_PageThatNamesWhatExists_AreNone(string page) => FindViolationsIn(page).ShouldBeEmpty();
 
     [Theory]
     [InlineData("\n`Flihgt`", "Flihgt")]
@@ -62,15 +62,15 @@ public sealed partial class NameTests
     [InlineData("```\n  3a Loading/Fligth\n```", "Loading/Fligth")]
     [InlineData("```\n  FlightPlan   \n```", "FlightPlan")]
     [InlineData("```\n  Landing/\n```", "Landing/")]
-    public void Faults_NameOfNothing_IsNamedWithItsLine(string page, string word) =>
-        FaultsIn(page).ShouldBe([$"docs/a.md {word}: docs/a.md:2"]);
+    public void Violations_NameThatDoesNotExist_IsReportedWithItsLine(string page, string word) =>
+        FindViolationsIn(page).ShouldBe([$"docs/a.md {word}: docs/a.md:2"]);
 
     [Fact]
-    public void Pages_EveryLinkToAFile_LeadsToOne() =>
+    public void Pages_EveryLinkToAFile_Resolves() =>
         SourceTree.Current.Files.Where(file => file.HasExtension(".md")).SelectMany(DeadLinks).ShouldBeNone();
 
     [Fact]
-    public void DeadLinks_LinkToNothing_IsNamedWithItsLine() =>
+    public void DeadLinks_LinkToNothing_IsReportedWithItsLine() =>
         DeadLinks(new SourceFile("docs/a.md", "[a](../README.md#top) [b](https://b.org/c)\n[c](nowhere.md)"))
             .ShouldBe(["docs/a.md:2: nowhere.md does not exist"]);
 
@@ -81,20 +81,20 @@ public sealed partial class NameTests
         where !Path.Exists(Path.Combine(SourceTree.Current.Root, page.Folder, target))
         select $"{page.Path}:{line.Index + 1}: {target} does not exist";
 
-    private static IEnumerable<string> FaultsIn(string page) => Faults(
+    private static IEnumerable<string> FindViolationsIn(string page) => FindViolations(
         new SourceFile("docs/a.md", page),
-        new OwnNames(
+        new RepositoryNames(
         [
             new SourceFile("src/Pinyon/Loading/Flight.cs", "namespace Pinyon.Loading; class Flight { int Join; }"),
             new SourceFile("src/Pinyon/Routing/Slot.cs", "namespace Pinyon.Routing; class Slot { int Stripe; }"),
             new SourceFile("a.proto", "service Peers { rpc GetMany(A) returns (B); } message A { int32 copy_ms = 1; }"),
         ]));
 
-    private static IEnumerable<string> Faults(SourceFile page, OwnNames names) =>
+    private static IEnumerable<string> FindViolations(SourceFile page, RepositoryNames names) =>
         from word in QuotedWord.In(page)
-        let name = OwnNames.WordOf(word.Text)
-        where !Foreign.Contains(name) && names.Means(name) == false
-        select $"{page.Path} {name}: {word.Place}";
+        let name = RepositoryNames.WordOf(word.Text)
+        where !Foreign.Contains(name) && names.Exists(name) == false
+        select $"{page.Path} {name}: {word.Location}";
 
     [GeneratedRegex(@"\]\((?<target>[^)#:\s]+)(#[^)]*)?\)", RegexOptions.ExplicitCapture, 1000)]
     private static partial Regex Link();

@@ -3,9 +3,9 @@ using System.Text.RegularExpressions;
 namespace Pinyon.Architecture.Tests.Documentation;
 
 /// <summary>Text that a documentation page formats as code.</summary>
-/// <param name="Place">The page and line.</param>
+/// <param name="Location">The page and line.</param>
 /// <param name="Text">The text, without the surrounding backticks.</param>
-internal readonly partial record struct QuotedWord(string Place, string Text)
+internal readonly partial record struct QuotedWord(string Location, string Text)
 {
     /// <summary>Returns the text between backticks, and each word of a diagram that looks like a name.</summary>
     public static IEnumerable<QuotedWord> In(SourceFile page)

@@ -23,7 +23,7 @@ public sealed class SampleTests
     private const string After = "} }";
 
     /// <summary>The implicit usings of the Web SDK.</summary>
-    private const string GivenToPrograms = """
+    private const string WebSdkUsings = """
         global using System; global using System.Collections.Generic; global using System.IO;
         global using System.Linq; global using System.Net.Http; global using System.Net.Http.Json;
         global using System.Threading; global using System.Threading.Tasks;
@@ -54,16 +54,16 @@ public sealed class SampleTests
 
     [Theory]
     [MemberData(nameof(Programs))]
-    public void Program_OfAPage_CompilesAsItStands(string page, string text) =>
-        FaultsOf(OutputKind.ConsoleApplication, GivenToPrograms, text).ShouldBeEmpty(page);
+    public void Program_OfAPage_CompilesUnchanged(string page, string text) =>
+        GetCompileErrors(OutputKind.ConsoleApplication, WebSdkUsings, text).ShouldBeEmpty(page);
 
     [Theory]
     [MemberData(nameof(Samples))]
-    public void Sample_OfAPage_Compiles(string page, string text) => FaultsOf(text).ShouldBeEmpty(page);
+    public void Sample_OfAPage_Compiles(string page, string text) => GetCompileErrors(text).ShouldBeEmpty(page);
 
     [Fact]
-    public void Sample_ThatNamesWhatIsNotThere_HasFaults() =>
-        FaultsOf(Before + "await new Group().TryGetAsnyc();" + After).ShouldNotBeEmpty();
+    public void Sample_ThatUsesAnUnknownName_HasErrors() =>
+        GetCompileErrors(Before + "await new Group().TryGetAsnyc();" + After).ShouldNotBeEmpty();
 
     private static IEnumerable<string> SamplesOf(string text) =>
         text.Split("```csharp\n").Skip(1).Select(part => part[..part.IndexOf("```", StringComparison.Ordinal)]);
@@ -74,9 +74,9 @@ public sealed class SampleTests
     /// <summary>Returns whether a sample is a complete Program.cs.</summary>
     private static bool IsProgram(string sample) => sample.StartsWith("using ", StringComparison.Ordinal);
 
-    private static IEnumerable<string> FaultsOf(string text) => FaultsOf(OutputKind.DynamicallyLinkedLibrary, text);
+    private static IEnumerable<string> GetCompileErrors(string text) => GetCompileErrors(OutputKind.DynamicallyLinkedLibrary, text);
 
-    private static IEnumerable<string> FaultsOf(OutputKind kind, params string[] texts) => CSharpCompilation
+    private static IEnumerable<string> GetCompileErrors(OutputKind kind, params string[] texts) => CSharpCompilation
         .Create(
             "sample",
             texts.Select(text => CSharpSyntaxTree.ParseText(text)),

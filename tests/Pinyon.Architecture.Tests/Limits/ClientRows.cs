@@ -13,7 +13,7 @@ internal static class ClientRows
             WhenFull = "The connection that has been idle longest is closed; if none is idle, the new connection is "
                 + "closed",
             Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRefused"],
-            Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndHarmNobody",
+            Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers",
         },
         new()
         {
@@ -29,7 +29,7 @@ internal static class ClientRows
             Bound = "`ulimit -n`, of which {FileDescriptorBudget.Reserved} are reserved for the process itself, and "
                 + "more for peer connections and loads",
             WhenFull = "The node lowers its connection limits to fit",
-            Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_HarmNobody",
+            Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_DoNotAffectOthers",
         },
         new()
         {
@@ -46,7 +46,7 @@ internal static class ClientRows
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
                 + "received",
             WhenFull = "The request fails with 413, or with 408 if the body arrives too slowly",
-            Test = "RequestBodiesTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
+            Test = "RequestBodyReaderTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
         },
         new()
         {
@@ -54,7 +54,7 @@ internal static class ClientRows
             Bound = "{ServerHost.MaxResponseBuffer:bytes} plus one response; the connection counts as idle meanwhile",
             Time = "{WriteTimeoutPipe.WriteTimeout}",
             WhenFull = "The connection is closed",
-            Test = "UnreadAnswersTests.Clients_ThatNeverRead_KeepNoOtherOutAndHoldNoSockets",
+            Test = "UnreadResponsesTests.Clients_ThatNeverRead_DoNotBlockOthersAndHoldNoSockets",
         },
         new()
         {
@@ -91,7 +91,7 @@ internal static class ClientRows
             Bound = "{Terminal.MaxLineLength} characters of input; {ShellText.MaxDisplayedBytes:bytes} of a value are "
                 + "displayed",
             WhenFull = "The input line is rejected",
-            Test = "ShellCommandsTests.Line_TooLong_IsRefusedAndNotRunInPart",
+            Test = "ShellInterpreterTests.Line_TooLong_IsRefusedAndNotRunInPart",
         },
         new()
         {
@@ -100,7 +100,7 @@ internal static class ClientRows
                 + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} for each connection are always accepted",
             WhenFull = "The request fails with 503",
             Shown = ["clients.bodyBytes"],
-            Test = "RequestBodiesTests.Read_WhileOthersHoldAllThereIs_IsBusyAndThenServed",
+            Test = "RequestBodyReaderTests.Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed",
         },
         new()
         {
@@ -111,7 +111,7 @@ internal static class ClientRows
                 + "for each further response",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The connection is closed",
-            Test = "LongAnswerTests.Client_ThatReadsSlowly_LosesItsConnection",
+            Test = "StreamingResponseTests.Client_ThatReadsSlowly_LosesItsConnection",
         },
         new()
         {
@@ -126,7 +126,7 @@ internal static class ClientRows
             Resource = "Time series of one metric",
             Bound = "{MetricFamily.MaxSeries}",
             WhenFull = "New series are not recorded until a scrape has dropped the series that did not change",
-            Test = "MetricsTests.Series_WithoutEnd_AreBoundedAndMakeRoom",
+            Test = "MetricsTests.Series_WithoutLimit_AreBoundedAndEvictOldSeries",
         },
         new()
         {
@@ -140,7 +140,7 @@ internal static class ClientRows
             Resource = "Log messages that remote connections can trigger",
             Bound = "One message of each kind every {RateLimitedLoggerProvider.Interval}",
             WhenFull = "Further messages are suppressed, and their count is logged",
-            Test = "StrangersLogTests.Flood_OfOneKind_IsALineAMinuteWithACount",
+            Test = "RateLimitedLoggerProviderTests.Flood_OfOneKind_IsALineAMinuteWithACount",
         },
     ];
 
@@ -153,7 +153,7 @@ internal static class ClientRows
             Time = "The group's `load-timeout` (default {GroupOptions.LoadTimeout})",
             WhenFull = "Further loads wait in a queue and fail with 503 at their deadline",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
-            Test = "HangingLoaderTests.Callers_BeyondTheLimitOfLoads_WaitTheirTurnOrAreToldThatItIsBusy",
+            Test = "HangingLoaderTests.Callers_BeyondTheLoadLimit_QueueOrFailAsBusy",
         },
         new()
         {
@@ -170,7 +170,7 @@ internal static class ClientRows
             Time = "The group's `load-timeout`",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "HttpLoaderTests.Load_BodyWithoutEnd_FailsAtTheLimit",
+            Test = "HttpLoaderTests.Load_BodyWithoutLimit_FailsAtTheLimit",
         },
         new()
         {
@@ -198,7 +198,7 @@ internal static class ClientRows
             Time = "The group's `load-timeout`",
             WhenFull = "The load fails if there is a second row",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "SqlLoaderTests.Load_RowsWithoutEnd_FailsAtTheSecond",
+            Test = "SqlLoaderTests.Load_RowsWithoutLimit_FailsAtTheSecond",
         },
         new()
         {

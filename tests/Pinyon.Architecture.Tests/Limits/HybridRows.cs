@@ -11,14 +11,14 @@ internal static class HybridRows
             Bound = "`MaximumLocalEntries` and `MaximumLocalBytes`",
             Time = "The object's expiration, plus up to {ClusterHybridCache.SweepInterval}",
             WhenFull = "Objects that are not being read are evicted",
-            Test = "FirstLevelTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
+            Test = "L1CacheTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
         },
         new()
         {
             Resource = "Size of a serialized value",
             Bound = "`MaximumPayloadBytes`",
             WhenFull = "The value is returned to the caller but is not cached",
-            Test = "PayloadTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
+            Test = "PayloadSerializerTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
         },
         new()
         {
@@ -26,7 +26,7 @@ internal static class HybridRows
             Bound = "{LocalGroup.MaxLoadLeaseBytes:bytes} for each group",
             Time = "12 s after the lease holder's last renewal",
             WhenFull = "Factories for further keys run without a lease, and their results are not cached",
-            Test = "RightToLoadTests.Rights_BeyondTheirBytes_AreRefusedAndTheirFactoriesRunUncached",
+            Test = "LoadLeaseTests.LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached",
         },
         new()
         {
@@ -34,7 +34,7 @@ internal static class HybridRows
             Bound = "{LoadLease.MaxTokens} that hold the load lease",
             Time = "`MaximumFactoryTime`",
             WhenFull = "Other callers wait",
-            Test = "RightToLoadTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstIsKept",
+            Test = "LoadLeaseTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored",
         },
         new()
         {
@@ -44,7 +44,7 @@ internal static class HybridRows
             Time = "Ten minutes, or longer while a member is down",
             WhenFull = "The oldest quarter of the watermarks is merged, which also invalidates older entries that "
                 + "have other tags",
-            Test = "EntryFloorsTests.TagFloors_MoreThanTheTableHolds_HideTooMuchRatherThanTooLittleAndAreCounted",
+            Test = "InvalidationWatermarksTests.TagWatermarks_BeyondCapacity_OverInvalidateAndAreCounted",
         },
     ];
 }

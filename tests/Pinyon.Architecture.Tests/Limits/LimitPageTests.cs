@@ -32,7 +32,7 @@ public sealed class LimitPageTests
     [Fact]
     public void Limits_Each_HasATest() =>
         All.Where(limit => limit.Test is null).Select(limit => limit.Resource)
-            .ShouldBeOnly(KnownFaults.Read("Limits/KnownWithoutTest.txt"));
+            .ShouldBeOnly(KnownViolations.Read("Limits/KnownWithoutTest.txt"));
 
     [Fact]
     public void Limits_EachCounter_IsInTheStatistics() =>

@@ -26,7 +26,7 @@ internal static class LimitTable
             Time = "{PeerListener.HandshakeTimeout}",
             WhenFull = "The oldest pending connection is closed",
             Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
-            Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
+            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
         },
         new()
         {
@@ -36,7 +36,7 @@ internal static class LimitTable
             Time = "{ServerConnection.HandshakeTimeout} to send the hello message",
             WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
-            Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
+            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
         },
         new()
         {
@@ -45,7 +45,7 @@ internal static class LimitTable
                 + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
             WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],
-            Test = "PeerDoorTests.Connections_MoreThanThereArePlaces_EndTheOldest",
+            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
         },
         new()
         {
@@ -53,14 +53,14 @@ internal static class LimitTable
             Bound = "{BulkCallLimiter.MaxCallsPerConnection}",
             Time = "{BulkCallTimeouts.ProgressTimeout} until the first byte, {BulkService.MaxCallTimeout} in total",
             WhenFull = "The sender waits before it starts another call",
-            Test = "BulkServiceTests.Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline",
+            Test = "BulkServiceTests.Send_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline",
         },
         new()
         {
             Resource = "Calls on all bulk connections",
             Bound = "{PeerServer.MaxCalls}; this is a soft limit, because later connections still get their fair share",
             WhenFull = "A connection that already uses its fair share waits before it starts another call",
-            Test = "HostileKindsTests.Connections_OfEachKind_HarmNobodyAndLeaveNothing",
+            Test = "HostileKindsTests.Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing",
         },
         new()
         {
@@ -75,7 +75,7 @@ internal static class LimitTable
             Resource = "Unread bytes on one bulk connection",
             Bound = "{BulkClient.ConnectionWindow:bytes} in total, {BulkClient.StreamWindow:bytes} for each call",
             WhenFull = "HTTP/2 flow control pauses the sender",
-            Test = "BulkClientTests.Ask_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd",
+            Test = "BulkClientTests.Send_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd",
         },
     ];
 
@@ -95,7 +95,7 @@ internal static class LimitTable
             Bound = "{MemberTable.MaxMembers}",
             Time = "{GossipParameters.DeadMemberRetention:ms} for a member that died or left",
             WhenFull = "New members are ignored",
-            Test = "GossipLimitsTests.Receive_MoreMembersThanThereMayBe_KeepsTheFirst",
+            Test = "GossipLimitsTests.Receive_MoreThanTheMaxMembers_RetainsTheFirst",
         },
         new()
         {
@@ -119,7 +119,7 @@ internal static class LimitTable
                 + "addresses",
             WhenFull = "The gossip message is dropped",
             Shown = ["node.gossip.dropped"],
-            Test = "GossipLimitsTests.Read_RumorWithMoreTextThanAMemberHas_IsDamaged",
+            Test = "GossipLimitsTests.Read_RumorWithOversizedText_IsDamaged",
         },
         new()
         {
@@ -127,7 +127,7 @@ internal static class LimitTable
             Bound = "{FailureDetector.MaxRelays}",
             Time = "{FailureDetector.NackTimeout:ms}",
             WhenFull = "Further indirect pings are not sent",
-            Test = "GossipLimitsTests.Receive_MorePingRequestsThanCanWait_LeavesOutTheRest",
+            Test = "GossipLimitsTests.Receive_MoreThanTheMaxPendingPingRequests_DropsTheRest",
         },
         new()
         {
@@ -136,7 +136,7 @@ internal static class LimitTable
                 + "unknown members",
             Time = "{GossipClient.SendTimeout}",
             WhenFull = "Further messages that need a temporary connection are not sent",
-            Test = "GossipOverThePortTests.Send_ToMoreThanMayBeAtOnce_LeavesOutStrangersFirst",
+            Test = "GossipTransportTests.Send_AboveTheConcurrencyLimit_SkipsUnknownMembersFirst",
         },
     ];
 
@@ -148,7 +148,7 @@ internal static class LimitTable
             Bound = "{FrameHeader.MaxFrameSize:bytes}",
             WhenFull = "The connection is closed",
             Shown = ["node.peerPort.closed"],
-            Test = "LaneInputTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
+            Test = "FrameReaderTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
         },
         new()
         {
@@ -158,7 +158,7 @@ internal static class LimitTable
             Time = "The request's deadline",
             WhenFull = "Further requests of the same kind fail as busy",
             Shown = ["node.peerPort.refused"],
-            Test = "LanePlacesTests.Loads_InAllTheirPlaces_RefuseTheNextLoadAndNoRevocation",
+            Test = "PeerRequestLimiterTests.Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation",
         },
         new()
         {
@@ -177,7 +177,7 @@ internal static class LimitTable
             WhenFull = "Larger replies are deferred; when the small replies also reach the limit, the connection is "
                 + "closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
-            Test = "LanePlacesTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
+            Test = "PeerRequestLimiterTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
         },
         new()
         {
@@ -185,7 +185,7 @@ internal static class LimitTable
             Bound = "{ConnectionMemoryLimiter.MaxBytes:bytes}",
             WhenFull = "The connection that holds the most memory is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
-            Test = "LanePlacesTests.Clients_WithFramesThatComeInPart_LoseThoseThatHoldMost",
+            Test = "PeerRequestLimiterTests.Clients_WithPartialFrames_AreClosedLargestFirst",
         },
         new()
         {
@@ -194,7 +194,7 @@ internal static class LimitTable
             Time = "{DeferredReplyStore.FetchTimeout}",
             WhenFull = "The connection with the most deferred replies loses its oldest reply or its new reply",
             Shown = ["node.peerPort.deferredReplies"],
-            Test = "ParkedRepliesTests.Park_WithoutAPlace_TakesItFromTheLaneThatHasMost",
+            Test = "DeferredReplyStoreTests.Add_WhenFull_EvictsFromTheConnectionWithTheMostReplies",
         },
         new()
         {
@@ -203,7 +203,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
-            Test = "LaneCallsTests.Open_WhenAllPlacesAreTaken_IsRefusedUntilOneIsFree",
+            Test = "PendingRequestsTests.Open_WhenAllIdsAreInUse_IsRefusedUntilOneIsFree",
         },
         new()
         {
@@ -212,7 +212,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
-            Test = "PeerLaneFaultTests.Ask_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows",
+            Test = "ClientConnectionFaultTests.Send_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows",
         },
     ];
 
@@ -225,7 +225,7 @@ internal static class LimitTable
             Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
             Shown = ["node.peerErrors"],
-            Test = "PeerTransportTests.Ask_RequestTooLarge_IsTooLargeAndReplyTooLargeIsBroken",
+            Test = "PeerTransportTests.Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage",
         },
         new()
         {
@@ -239,7 +239,7 @@ internal static class LimitTable
             [
                 "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.refused",
             ],
-            Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheRooms",
+            Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets",
         },
         new()
         {
@@ -248,7 +248,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further reads wait in a queue and fail as busy at their deadline",
             Shown = ["groups.*.peerErrors"],
-            Test = "LongValueTests.Get_LongValueOfAnotherMember_CountsUntilItsCallerHasIt",
+            Test = "LargeValueTests.Get_LargeValueOfAnotherMember_CountsUntilItsCallerHasIt",
         },
         new()
         {
@@ -256,7 +256,7 @@ internal static class LimitTable
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
             Time = "Until the read completes or times out",
             WhenFull = "The oldest value is unpinned, and its read fails if the value is then replaced",
-            Test = "LongValueTests.Open_AsMuchIsBeingReadAsMayBe_WaitsForNobody",
+            Test = "LargeValueTests.OpenRead_AtThePinLimit_DoesNotWait",
         },
         new()
         {
@@ -266,7 +266,7 @@ internal static class LimitTable
                 + "other writes are waiting, {LargeValueWriter.RateGracePeriod} plus 1 s for each "
                 + "{LargeValueWriter.MinBytesPerSecond:bytes} received",
             WhenFull = "Further writes wait in a queue and fail with 503 at their deadline",
-            Test = "LongValueTests.Set_WhileASlowOneHasTheRoom_TakesItFromThatOne",
+            Test = "LargeValueTests.Set_WhileASlowWriteHoldsTheSpace_PreemptsIt",
         },
     ];
 
@@ -288,7 +288,7 @@ internal static class LimitTable
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other near-cache entries are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
-            Test = "CopyCacheTests.Keep_OfMoreThanFits_StaysWithinTheMemory",
+            Test = "NearCacheTests.Store_MoreThanFits_StaysWithinTheMemoryLimit",
         },
         new()
         {
@@ -297,7 +297,7 @@ internal static class LimitTable
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other members may not add this node's entries to their near caches",
             Shown = ["groups.*.nearCache.granted"],
-            Test = "CopyTableTests.Grant_WhenTheTableIsFull_IsRefusedUntilRecordsAreOver",
+            Test = "TrackingTableTests.Grant_WhenTheTableIsFull_IsRejectedUntilRecordsExpire",
         },
         new()
         {
@@ -306,7 +306,7 @@ internal static class LimitTable
                 + "{ReplicationQueue.MaxQueuedBytes:bytes}",
             WhenFull = "Further entries are recorded as missed by the replica",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicaQueueTests.Add_BeyondItsBound_CountsAsMissed",
+            Test = "ReplicationQueueTests.Add_BeyondItsBound_CountsAsMissed",
         },
         new()
         {
@@ -315,7 +315,7 @@ internal static class LimitTable
             Time = "Until the member has received the writes or has left the cluster",
             WhenFull = "The member receives a full resync of the affected slots",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicaBacklogTests.Add_OfLongKeys_IsBoundedByTheirBytes",
+            Test = "HintQueueTests.Add_OfLongKeys_IsBoundedByTheirBytes",
         },
         new()
         {
@@ -325,7 +325,7 @@ internal static class LimitTable
             Time = "{ReplicationSender.BackgroundTimeout} for each call",
             WhenFull = "The migration pauses",
             Shown = ["node.migration.bytes"],
-            Test = "HandoffPaceTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
+            Test = "MigrationThrottleTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
         },
         new()
         {
@@ -333,7 +333,7 @@ internal static class LimitTable
             Bound = "{ResurrectionGuard.MaxTrackedOutages}",
             Time = "Until {ResurrectionGuard.ReportWindow:ms} after the member returns",
             WhenFull = "The oldest outage is forgotten, so that member retains its old entries if it returns",
-            Test = "LongAbsenceTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
+            Test = "LongOutageTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
         },
         new()
         {

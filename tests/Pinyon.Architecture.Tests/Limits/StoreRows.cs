@@ -12,7 +12,7 @@ internal static class StoreRows
                 + "each",
             Time = "Until the subscriber returns; FusionCache makes at most one request for each message",
             WhenFull = "The publisher receives `Busy` and retries later",
-            Test = "ChannelsTests.Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone",
+            Test = "PubSubServiceTests.Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone",
         },
         new()
         {
@@ -22,7 +22,7 @@ internal static class StoreRows
             Time = "Until all members have replied; retried every {NotificationRetryQueue.RetryInterval}",
             WhenFull = "Further notifications are not retried, so the member that missed them serves old values until "
                 + "they expire",
-            Test = "UnconfirmedSetsTests.Sets_BeyondTheLimit_AreNotKept",
+            Test = "NotificationRetryQueueTests.Sets_BeyondTheLimit_AreNotKept",
         },
         new()
         {

@@ -6,7 +6,7 @@ public sealed class FileNameTests
     public void Repository_EveryFile_IsNamedForItsTypeAndItsNamespaceForTheFolder() =>
         SourceTree.Current.Projects.SelectMany(project => SourceTree.Current.CSharp
             .Where(file => file.IsUnder(project.Folder))
-            .SelectMany(file => FileNames.Faults(file, project.Folder))).ShouldBeNone();
+            .SelectMany(file => FileNames.FindViolations(file, project.Folder))).ShouldBeNone();
 
     [Fact]
     public void Repository_EveryCSharpFile_BelongsToOneProject() =>
@@ -22,8 +22,8 @@ public sealed class FileNameTests
     [InlineData("Flight.cs", "namespace Pinyon; class Flight; file delegate void Seen();", "a second type, Seen")]
     [InlineData("Flights.cs", "namespace Pinyon; class Flight;", "Flight in a file of another name")]
     [InlineData("FlightOfT.cs", "namespace Pinyon; class Flight;", "Flight in a file of another name")]
-    public void Faults_FileThatBreaksTheRule_AreNamed(string path, string text, string fault) =>
-        FileNames.Faults(new SourceFile("src/Pinyon/" + path, text), "src/Pinyon")
+    public void Violations_FileThatBreaksTheRule_AreReported(string path, string text, string fault) =>
+        FileNames.FindViolations(new SourceFile("src/Pinyon/" + path, text), "src/Pinyon")
             .ShouldHaveSingleItem().ShouldContain(fault);
 
     [Theory]
@@ -33,6 +33,6 @@ public sealed class FileNameTests
     [InlineData("Flight.Late.cs", "namespace Pinyon; partial class Flight;")]
     [InlineData("A/Flight.cs", "namespace Pinyon; public class Flight;")]
     [InlineData("Program.cs", "return 0;")]
-    public void Faults_FileThatKeepsTheRule_AreNone(string path, string text) =>
-        FileNames.Faults(new SourceFile("src/Pinyon/" + path, text), "src/Pinyon").ShouldBeNone();
+    public void Violations_FileThatFollowsTheRule_AreNone(string path, string text) =>
+        FileNames.FindViolations(new SourceFile("src/Pinyon/" + path, text), "src/Pinyon").ShouldBeNone();
 }

@@ -15,7 +15,7 @@ namespace Pinyon.Architecture.Tests.Names;
 /// </remarks>
 internal static class FileNames
 {
-    public static IEnumerable<string> Faults(SourceFile file, string projectFolder)
+    public static IEnumerable<string> FindViolations(SourceFile file, string projectFolder)
     {
         var root = (CompilationUnitSyntax)file.Syntax.GetRoot();
         string expected = (Path.GetFileName(projectFolder) + file.Folder[projectFolder.Length..]).Replace('/', '.');
@@ -28,15 +28,15 @@ internal static class FileNames
             string home = type.FirstAncestorOrSelf<BaseNamespaceDeclarationSyntax>()?.Name.ToString() ?? "";
             bool isPublicApi = home == "Pinyon" && type.Modifiers.Any(SyntaxKind.PublicKeyword);
             if (home != expected && !isPublicApi)
-                yield return $"{SourceFile.PlaceOf(type)}: namespace '{home}', the folder says '{expected}'";
+                yield return $"{SourceFile.GetLocation(type)}: namespace '{home}', the folder says '{expected}'";
         }
 
         foreach (MemberDeclarationSyntax type in types.Skip(1))
-            yield return $"{SourceFile.PlaceOf(type)}: a second type, {NameOf(type)}, in one file";
+            yield return $"{SourceFile.GetLocation(type)}: a second type, {NameOf(type)}, in one file";
 
         string stem = file.Name.Split('.')[0];
         if (types.Length > 0 && stem != NameOf(types[0]) && stem != NameOf(types[0]) + ParametersOf(types[0]))
-            yield return $"{SourceFile.PlaceOf(types[0])}: {NameOf(types[0])} in a file of another name";
+            yield return $"{SourceFile.GetLocation(types[0])}: {NameOf(types[0])} in a file of another name";
     }
 
     private static string NameOf(MemberDeclarationSyntax type) => type switch

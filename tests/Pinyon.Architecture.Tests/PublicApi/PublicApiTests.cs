@@ -15,7 +15,7 @@ public sealed class PublicApiTests
 
     [Theory]
     [MemberData(nameof(Libraries))]
-    public void Library_WhatItShows_IsApproved(string library)
+    public void Library_PublicApi_MatchesTheApprovedText(string library)
     {
         string path = Path.Combine(
             SourceTree.Current.Root, "tests", "Pinyon.Architecture.Tests", "PublicApi", library + ".txt");
@@ -50,7 +50,7 @@ public sealed class PublicApiTests
     }
 
     [Fact]
-    public void Between_TextsThatDiffer_NamesWhatWentAndWhatCame() =>
+    public void Between_TextsThatDiffer_ListsRemovedAndAddedLines() =>
         LineDifference.Between(
             "N\n{\n    A\n    {\n        x\n        y\n    }\n    B\n    {\n        x\n    }\n}\n",
             "N\n{\n    A\n    {\n        x\n        z\n    }\n    B\n    {\n        x\n    }\n}\n")

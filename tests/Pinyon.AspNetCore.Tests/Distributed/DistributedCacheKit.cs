@@ -88,7 +88,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task SlidingExpiration_WithAnAbsoluteOne_EndsThere(bool blocks)
+    public async Task SlidingExpiration_WithAnAbsoluteOne_ExpiresAtTheAbsoluteTime(bool blocks)
     {
         await SetAsync(
             blocks, new() { SlidingExpiration = TimeSpan.FromHours(3), AbsoluteExpiration = Now.AddHours(5) });

@@ -52,7 +52,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Expirations_WithoutEnd_AreTaken()
+    public async Task Expirations_AtTheirMaximum_AreAccepted()
     {
         var options = new DistributedCacheEntryOptions()
             .SetAbsoluteExpiration(DateTimeOffset.MaxValue)
@@ -74,7 +74,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Buffers_WithALongValue_AreNotCopiedOnTheHeap()
+    public async Task Buffers_WithALargeValue_AreNotCopiedOnTheHeap()
     {
         (string key, IBufferDistributedCache cache, byte[] value) = (KeyOf(0), Cache, new byte[1 << 20]);
         var destination = new ArrayBufferWriter<byte>(value.Length);

@@ -31,7 +31,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Response_AfterItsTime_IsMadeAgain()
+    public async Task Response_AfterItExpires_IsGeneratedAgain()
     {
         await GetEverywhereAsync("/pines");
 

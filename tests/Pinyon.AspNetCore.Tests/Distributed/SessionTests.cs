@@ -33,7 +33,7 @@ public sealed class SessionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Session_WithoutSharedKeys_BeginsAnewOnEachInstance()
+    public async Task Session_WithoutSharedKeys_BeginsAgainOnEachInstance()
     {
         int number = 0;
         await StartAsync(() => _keys.CreateSubdirectory($"{number++}"));

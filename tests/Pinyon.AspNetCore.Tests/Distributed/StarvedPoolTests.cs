@@ -11,9 +11,9 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 public sealed class StarvedPoolTests
 {
     [Theory]
-    [InlineData(nameof(StarvedProcess.ShortValuesAndAKilledOwner))]
+    [InlineData(nameof(StarvedProcess.SmallValuesAndAKilledOwner))]
     [InlineData(nameof(StarvedProcess.LongValueTimesOut))]
-    public Task Callers_OfAPoolThatCannotGrow_End(string scenario) => RunAsync(scenario);
+    public Task Callers_OfAPoolThatCannotGrow_Complete(string scenario) => RunAsync(scenario);
 
     [Theory]
     [InlineData(nameof(StarvedProcess.LongValues))]

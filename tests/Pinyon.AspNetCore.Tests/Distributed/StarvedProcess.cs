@@ -56,7 +56,7 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         Minimum.ShouldBe(7, "what the application has set in the meantime");
     }
 
-    public void ShortValuesAndAKilledOwner()
+    public void SmallValuesAndAKilledOwner()
     {
         WithoutPool(() => CallAll(TaskCreationOptions.LongRunning, length: 100, rounds: 10));
         CallAll(TaskCreationOptions.None, length: 16_000);

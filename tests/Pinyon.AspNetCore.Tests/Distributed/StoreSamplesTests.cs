@@ -43,7 +43,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Session_OnBothInstances_CountsOn()
+    public async Task Session_OnBothInstances_SharesItsCounter()
     {
         await StartAsync(Compile("aspnetcore.md", 1));
 

@@ -25,7 +25,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Lock_OfAFrozenHolder_PassesOnAndIsNotReleasedByIt()
+    public async Task Lock_OfAFrozenHolder_MovesToAnotherCallerAndIsNotReleasedByTheOldHolder()
     {
         object? frozen = await TakeAsync(TimeSpan.Zero, Token);
 
@@ -64,7 +64,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task WithPinyon_WithoutANode_SaysWhatIsMissing()
+    public async Task WithPinyon_WithoutANode_ReportsWhatIsMissing()
     {
         var services = new ServiceCollection();
         services.AddFusionCache().WithSystemTextJsonSerializer().WithPinyon();

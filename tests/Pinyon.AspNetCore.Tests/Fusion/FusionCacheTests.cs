@@ -16,7 +16,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
 
     private IFusionCache[] All => Named(FusionCacheOptions.DefaultCacheName);
 
-    private CutTransport FirstTransport => (CutTransport)_instances.Service<IPeerTransport>(0);
+    private PartitionedTransport FirstTransport => (PartitionedTransport)_instances.Service<IPeerTransport>(0);
 
     [Theory]
     [InlineData(false, 999)]
@@ -188,7 +188,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Instance_ThatIsGone_TakesNeitherEntriesNorRemovedTagsAlong()
+    public async Task Instance_ThatIsGone_LosesNeitherEntriesNorTagRemovals()
     {
         string[] keys = [.. Enumerable.Range(0, 20).Select(i => $"key-{i}")];
         foreach (string key in keys) await Named("other", 2).SetAsync(key, 1, tags: [key], token: Token);
@@ -203,7 +203,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Cache_WithoutItsBackplane_HearsNothingMore()
+    public async Task Cache_WithoutItsBackplane_ReceivesNoMoreNotifications()
     {
         await FillAsync("key");
         All[2].RemoveBackplane();
@@ -215,7 +215,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
 
     public ValueTask InitializeAsync() => new(_instances.StartAsync(node =>
     {
-        node.Services.AddSingleton<IPeerTransport, CutTransport>();
+        node.Services.AddSingleton<IPeerTransport, PartitionedTransport>();
         node.Services.AddFusionCache().WithPinyon().WithSystemTextJsonSerializer().WithOptions(Configure);
         node.Services.AddFusionCache("other").WithOptions(Configure).WithSystemTextJsonSerializer().WithPinyon();
     }));

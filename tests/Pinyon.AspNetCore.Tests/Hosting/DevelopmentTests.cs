@@ -62,7 +62,7 @@ public sealed class DevelopmentTests : IDisposable
     [InlineData(false, "environment=Production", "Pinyon:JoinLocal=false")]
     [InlineData(false, "Pinyon:JoinLocal=false")]
     [InlineData(false, "applicationName=HostedByATest")]
-    public async Task Node_ThatIsNotBeingDeveloped_OpensNoPort(bool warns, params string[] settings)
+    public async Task Node_OutsideDevelopment_OpensNoPort(bool warns, params string[] settings)
     {
         using Application app = Developed(settings);
 
@@ -73,7 +73,7 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Fact]
-    public void Enter_FileOfAKilledInstance_IsDeletedAndNotJoined()
+    public void Register_FileOfAKilledInstance_IsDeletedAndNotJoined()
     {
         using TcpListener living = new(IPAddress.Loopback, 0);
         living.Start();

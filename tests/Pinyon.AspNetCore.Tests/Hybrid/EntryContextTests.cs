@@ -36,7 +36,7 @@ public sealed class EntryContextTests
         }));
 
     [Fact]
-    public void LocalSize_AboveWhatTheFirstLevelTakes_LeavesTheObjectToTheCluster() => Run(async (_, one, _) =>
+    public void LocalSize_AboveTheL1Limit_StoresTheObjectOnlyInL2() => Run(async (_, one, _) =>
     {
         const string Value = "value";
 

@@ -27,7 +27,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_HoweverOftenItServes_EndsAtItsMaximumDuration() => Run(async trio =>
+    public void LastValue_HoweverOftenItServes_ExpiresAtItsMaximumDuration() => Run(async trio =>
     {
         for (; trio.Seconds < 100; await trio.PassAsync(5)) (await trio.GetAsync(trio.A, null)).ShouldBe("last");
 
@@ -46,13 +46,13 @@ public sealed class FailSafeTests
     });
 
     [Theory]
-    [MemberData(nameof(Trio.Ends), MemberType = typeof(Trio))]
+    [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
     public void LastValue_IsKeptByExpiringAndNotByRemoving(string how) => Run(async trio =>
     {
         bool isKept = how.StartsWith("expire", StringComparison.Ordinal);
         await trio.WarmAsync("last");
 
-        await Trio.EndAsync(trio.B, how);
+        await Trio.InvalidateAsync(trio.B, how);
 
         await trio.ShouldAllHaveAsync(null);
         (await trio.A.TryGetAsync<string>(Key, new PinyonEntryOptions { AllowStaleOnReadOnly = true }))
@@ -61,7 +61,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_RemovedWhileAClaimWaits_IsNotStoredAgain() => Run(async trio =>
+    public void LastValue_RemovedWhileALeaseRequestWaits_IsNotStoredAgain() => Run(async trio =>
     {
         await trio.PassAsync(10);
         Task both = Task.WhenAll(trio.GetAsync(trio.A, null, 1), trio.GetAsync(trio.B, null, 1));
@@ -129,7 +129,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_ReplacedWhileAClaimThatReadsNoClusterWaits_IsNotStoredAgain() => Run(async trio =>
+    public void LastValue_ReplacedWhileALeaseRequestThatSkipsL2Waits_IsNotStoredAgain() => Run(async trio =>
     {
         await trio.WarmAsync("last");
         await trio.PassAsync(10);
@@ -146,7 +146,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_Removed_IsNotBackWhenNoOwnerAnswers() => Run(async trio =>
+    public void LastValue_Removed_DoesNotReturnWhenTheOwnerIsUnreachable() => Run(async trio =>
     {
         var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
         var anyAge = new PinyonEntryOptions { AllowStaleOnReadOnly = true };
@@ -171,7 +171,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void EagerRefresh_AskedForByAllInstances_LoadsOnceAndNoCallerWaits() => Trio.Run(async trio =>
+    public void EagerRefresh_RequestedByAllInstances_LoadsOnceAndNoCallerWaits() => Trio.Run(async trio =>
     {
         var eager = new PinyonEntryOptions { Expiration = 10 * Second, EagerRefreshThreshold = 0.5 };
         await trio.WarmAsync("old", eager);

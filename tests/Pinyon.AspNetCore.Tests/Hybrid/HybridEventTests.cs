@@ -11,7 +11,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class HybridEventTests
 {
     [Fact]
-    public void Metrics_CountEventsByKindAndTag_AndTheFirstLevelUntilItHasExpired() => Trio.Run(
+    public void Metrics_CountEventsByKindAndTag_AndTheL1UntilItHasExpired() => Trio.Run(
         async trio =>
         {
             Dictionary<string, long> seen = [];

@@ -52,7 +52,7 @@ public sealed class RealThreadsTests
             for (int i = 1; i <= changes; i++)
             {
                 Volatile.Write(ref origin, i);
-                await Trio.EndAsync(apps.Service<PinyonHybridCache>(i), i % 4 == 0 ? "tag" : "remove");
+                await Trio.InvalidateAsync(apps.Service<PinyonHybridCache>(i), i % 4 == 0 ? "tag" : "remove");
                 Volatile.Write(ref acknowledged, i);
                 await ReadAsync(i);
                 (await apps.Service<PinyonHybridCache>(i + 1).TryGetAsync<string>(Trio.Key)).Found.ShouldBeTrue();

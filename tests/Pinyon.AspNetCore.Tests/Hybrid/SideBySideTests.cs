@@ -14,7 +14,7 @@ public sealed class SideBySideTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public async Task Scenario_OnAllThree_EndsAsTheGuideSays(string name)
+    public async Task Scenario_OnAllThree_HasTheDocumentedOutcome(string name)
     {
         string microsoft = await OfOtherAsync(name, services => services.AddHybridCache());
         string fusion = await OfOtherAsync(name, services => services.AddFusionCache()

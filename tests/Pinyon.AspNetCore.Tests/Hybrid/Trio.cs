@@ -85,7 +85,7 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
     }
 
     /// <summary>Invalidates the key's entry with the operation that <paramref name="how"/> names.</summary>
-    public static ValueTask EndAsync(PinyonHybridCache cache, string how) => how switch
+    public static ValueTask InvalidateAsync(PinyonHybridCache cache, string how) => how switch
     {
         "remove" => cache.RemoveAsync(["other", Key]),
         "expire" => cache.ExpireAsync(Key),
@@ -95,5 +95,5 @@ internal sealed class Trio(VirtualCluster cluster, List<HybridCacheEvent> events
         _ => cache.ClearAsync(),
     };
 
-    public static TheoryData<string> Ends => ["remove", "expire", "tag", "*", "clear", "expire all"];
+    public static TheoryData<string> Invalidations => ["remove", "expire", "tag", "*", "clear", "expire all"];
 }

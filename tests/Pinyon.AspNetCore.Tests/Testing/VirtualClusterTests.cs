@@ -19,7 +19,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Cut_OfTheOwner_HidesWritesFromItUntilItIsHealed() => Run(async (cluster, owner, other) =>
+    public void Partition_OfTheOwner_HidesWritesFromItUntilItIsHealed() => Run(async (cluster, owner, other) =>
     {
         cluster.Partition(owner);
         (await GetAsync(other)).ShouldBeNull();
@@ -32,7 +32,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Cut_BetweenTwo_LeavesTheThirdConnected() => Run(async (cluster, owner, other) =>
+    public void Partition_BetweenTwo_LeavesTheThirdConnected() => Run(async (cluster, owner, other) =>
     {
         cluster.Partition(owner, other);
 
@@ -41,7 +41,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Freeze_OfTheOwner_HoldsItsTimersAndAnswersBack() => Run(async (cluster, owner, other) =>
+    public void Freeze_OfTheOwner_SuspendsItsTimersAndReplies() => Run(async (cluster, owner, other) =>
     {
         var timer = Task.Delay(TimeSpan.FromMilliseconds(1), owner.Get<TimeProvider>());
         cluster.Freeze(owner);
@@ -97,7 +97,7 @@ public sealed class VirtualClusterTests
         })));
 
     [Fact]
-    public void Run_TestThatContinuesFromAnotherThread_SaysWhatToDo() =>
+    public void Run_TestThatContinuesFromAnotherThread_FailsWithAdvice() =>
         Should.Throw<InvalidOperationException>(() => Run(async (_, _, _) =>
         {
             var done = new TaskCompletionSource();

@@ -72,7 +72,7 @@ public sealed class NewApplication : IAsyncLifetime
             "env", "--chdir", Folder, "--unset", "NUGET_PACKAGES", $"XDG_DATA_HOME={_root}", "DOTNET_NOLOGO=1",
             "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1", "Pinyon__RequestTimeout=00:01:00",
             "bash", "-ec", commands);
-        shell.Patience = TimeSpan.FromMinutes(5);
+        shell.WaitTimeout = TimeSpan.FromMinutes(5);
         _started.Add(shell);
         return shell;
     }

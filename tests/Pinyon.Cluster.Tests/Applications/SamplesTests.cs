@@ -65,7 +65,7 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
-    public async Task BatchWorker_OrdersThatOverlap_AsksOnceForWhatIsMissing()
+    public async Task BatchWorker_OrdersThatOverlap_LoadsEachMissingKeyOnce()
     {
         await using RunningProcess worker = Start("BatchWorker", "Logging__LogLevel__Default=Error");
 
@@ -102,7 +102,7 @@ public sealed class SamplesTests : IDisposable
         {
             TestContext.Current.TestOutputHelper?.WriteLine(host.Output);
             if (!host.HasExited) Signals.SendTerminate(host.Id);
-            host.Patience = TimeSpan.FromMinutes(5);
+            host.WaitTimeout = TimeSpan.FromMinutes(5);
             await host.ExitAsync(Token);
         }
 

@@ -14,7 +14,7 @@ public sealed class ChangingMembersTests : IDisposable
     public void Dispose() => _client.Dispose();
 
     [Fact]
-    public async Task EveryDialect_WhileMembersJoinLeaveAndDie_ReadsEveryWrite()
+    public async Task EveryApi_WhileMembersJoinLeaveAndDie_ReadsEveryWrite()
     {
         await using var cluster = LocalCluster.WithFreePorts(4);
         IReadOnlyList<ServerNode> nodes = cluster.Nodes;
@@ -60,12 +60,12 @@ public sealed class ChangingMembersTests : IDisposable
             1 => ("/documents", ValueOf(i)),
             _ => ("/api/set", $"key=k{i}&value={ValueOf(i)}&expire=60"),
         };
-        HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"POST {path}", body);
+        HttpReply answer = await CompatibilityCluster.RequestAsync(_client, node, $"POST {path}", body);
         answer.Status.ShouldBe(200, $"{answer}\n{node.Process.Output}");
 
         // A second key is deleted, and must stay deleted.
-        await DialectCluster.AskAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
-        (await DialectCluster.AskAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
+        await CompatibilityCluster.RequestAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
+        (await CompatibilityCluster.RequestAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
     }
 
     private async Task ReadAsync(ServerNode node, int i)
@@ -74,9 +74,9 @@ public sealed class ChangingMembersTests : IDisposable
             ["/", "/api?key=", "/_geecache/default/", "/cache/default/", "/documents?key=", "/api/get?key="];
         foreach (string path in paths)
         {
-            HttpAnswer answer = await DialectCluster.AskAsync(_client, node, $"GET {path}k{i}");
+            HttpReply answer = await CompatibilityCluster.RequestAsync(_client, node, $"GET {path}k{i}");
             answer.Text.Replace("\\", "").ShouldContain(ValueOf(i), Case.Sensitive, $"{path}\n{node.Process.Output}");
-            (await DialectCluster.AskAsync(_client, node, $"GET {path}gone{i}")).Status.ShouldBe(404, path);
+            (await CompatibilityCluster.RequestAsync(_client, node, $"GET {path}gone{i}")).Status.ShouldBe(404, path);
         }
     }
 }

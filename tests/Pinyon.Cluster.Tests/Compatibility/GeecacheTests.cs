@@ -4,13 +4,13 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 
 [Collection(typeof(OneCluster))]
 [Trait("Program", "native")]
-public sealed class GeecacheTests(DialectCluster nodes)
+public sealed class GeecacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("GeeCache");
 
     [Theory]
-    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
+    [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
     public async Task Key_EscapedAsInAQuery_IsFoundThroughEveryNodeAndPath(string key)
     {
         await nodes.SetAsync($"gee{key}", key);
@@ -19,7 +19,7 @@ public sealed class GeecacheTests(DialectCluster nodes)
 
         foreach (string path in paths)
         {
-            (await nodes.AskAllAsync($"GET {path}gee{WebUtility.UrlEncode(key)}")).ShouldBe(HttpAnswer.Bytes(key));
+            (await nodes.RequestAllAsync($"GET {path}gee{WebUtility.UrlEncode(key)}")).ShouldBe(HttpReply.Bytes(key));
         }
     }
 
@@ -33,6 +33,6 @@ public sealed class GeecacheTests(DialectCluster nodes)
     [InlineData("GET /_geecache/scores", 400, "bad request: the path must end with {group}/{key}")]
     [InlineData("GET /_geecache/no+such/Tom", 404, "no such group: no such")]
     [InlineData("POST /api?key=Tom", 405, "POST is not allowed on this path; it takes GET, HEAD.")]
-    public async Task Request_ThatHasNoValue_IsAnsweredWithWhy(string request, int status, string reason) =>
-        (await nodes.AskAllAsync(request)).ShouldBe(new HttpAnswer(status, $"{reason}\n"));
+    public async Task Request_ThatHasNoValue_ReturnsTheReason(string request, int status, string reason) =>
+        (await nodes.RequestAllAsync(request)).ShouldBe(new HttpReply(status, $"{reason}\n"));
 }

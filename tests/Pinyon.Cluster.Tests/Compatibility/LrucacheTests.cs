@@ -5,37 +5,37 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 
 [Collection(typeof(OneCluster))]
 [Trait("Program", "native")]
-public sealed class LrucacheTests(DialectCluster nodes)
+public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("LRUcache");
 
     [Theory]
-    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
-    public async Task Document_WithAnyKey_IsKeptByteForByte(string key)
+    [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
+    public async Task Document_WithAnyKey_IsStoredByteForByte(string key)
     {
         string name = JsonSerializer.Serialize($"lru{key}");
         string document = $$"""{"z": 12345678901234567890123, "key": 1, "key": {{name}}, "a": {"key": "inner"} }""";
-        var expected = new HttpAnswer(200, $"{document}\n", "text/json");
+        var expected = new HttpReply(200, $"{document}\n", "text/json");
 
-        (await nodes.AskAsync("POST /documents", $" {document}\r\n")).ShouldBe(expected);
+        (await nodes.RequestAsync("POST /documents", $" {document}\r\n")).ShouldBe(expected);
 
-        (await nodes.AskAllAsync($"GET /documents/?key=lru{WebUtility.UrlEncode(key)}")).ShouldBe(expected);
-        (await nodes.AskAsync($"GET /lru{Uri.EscapeDataString(key)}")).Text.ShouldEndWith($": {document}}}");
+        (await nodes.RequestAllAsync($"GET /documents/?key=lru{WebUtility.UrlEncode(key)}")).ShouldBe(expected);
+        (await nodes.RequestAsync($"GET /lru{Uri.EscapeDataString(key)}")).Text.ShouldEndWith($": {document}}}");
     }
 
     [Fact]
-    public async Task Document_Long_IsEchoedAndReturnedWhole()
+    public async Task Document_Large_IsEchoedAndReturnedWhole()
     {
         string document = $$"""{"key": "lru-long", "text": "{{new string('松', 100_000)}}"}""";
 
-        (await nodes.AskAsync("POST /documents", document)).Text.ShouldBe($"{document}\n");
-        (await nodes.AskAllAsync("GET /documents?key=lru-long")).Text.ShouldBe($"{document}\n");
+        (await nodes.RequestAsync("POST /documents", document)).Text.ShouldBe($"{document}\n");
+        (await nodes.RequestAllAsync("GET /documents?key=lru-long")).Text.ShouldBe($"{document}\n");
     }
 
     [Fact]
     public async Task Document_NestedTooDeeply_IsRefusedWithTheLimit() =>
-        (await nodes.AskAsync("POST /documents", $"{{\"a\": {new string('[', 64)}{new string(']', 64)}}}")).Text
+        (await nodes.RequestAsync("POST /documents", $"{{\"a\": {new string('[', 64)}{new string(']', 64)}}}")).Text
             .ShouldContain("nested deeper than 64");
 
     [Theory]
@@ -49,13 +49,13 @@ public sealed class LrucacheTests(DialectCluster nodes)
     [InlineData("""{"key": "lru-bad", "\ud800": 1}""", "A name is not Unicode text")]
     [InlineData("""{"key": "a\u0000"}""", "The key has a NUL")]
     [InlineData("""{"key": ""}""", "key is required")]
-    public async Task Body_ThatIsNoDocument_IsRefusedAndNotKept(string body, string reason)
+    public async Task Body_ThatIsNoDocument_IsRefusedAndNotStored(string body, string reason)
     {
-        HttpAnswer answer = await nodes.AskAsync("POST /documents", body);
+        HttpReply answer = await nodes.RequestAsync("POST /documents", body);
 
         answer.Status.ShouldBe(400);
         answer.Text.ShouldStartWith(reason);
-        (await nodes.AskAsync("GET /documents?key=lru-bad")).Status.ShouldBe(404);
+        (await nodes.RequestAsync("GET /documents?key=lru-bad")).Status.ShouldBe(404);
     }
 
     [Theory]
@@ -63,5 +63,5 @@ public sealed class LrucacheTests(DialectCluster nodes)
     [InlineData("PUT /documents", 405)]
     [InlineData("DELETE /documents?key=a", 405)]
     public async Task Request_OfAnotherShape_IsRefused(string request, int status) =>
-        (await nodes.AskAsync(request)).Status.ShouldBe(status);
+        (await nodes.RequestAsync(request)).Status.ShouldBe(status);
 }

@@ -1,5 +1,5 @@
 namespace Pinyon.Cluster.Tests.Compatibility;
 
-/// <summary>The tests that share a <see cref="DialectCluster"/>.</summary>
+/// <summary>The tests that share a <see cref="CompatibilityCluster"/>.</summary>
 [CollectionDefinition]
-public sealed class OneCluster : ICollectionFixture<DialectCluster>;
+public sealed class OneCluster : ICollectionFixture<CompatibilityCluster>;

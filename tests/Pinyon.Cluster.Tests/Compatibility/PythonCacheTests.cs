@@ -2,21 +2,21 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 
 [Collection(typeof(OneCluster))]
 [Trait("Program", "native")]
-public sealed class PythonCacheTests(DialectCluster nodes)
+public sealed class PythonCacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
         new GuidePage("coming-from.md").TypeAsync("The Python cache");
 
     [Theory]
-    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
+    [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
     public async Task Key_EscapedAsInAPath_IsFoundThroughEveryNodeAndPath(string key)
     {
         await nodes.SetAsync($"py{key}", key);
         string escaped = Uri.EscapeDataString(key).Replace("%2B", "+");
 
-        (await nodes.AskAllAsync($"GET /cache/default/py{escaped}")).ShouldBe(new HttpAnswer(200, key));
-        (await nodes.AskAllAsync($"GET /py/default/py{escaped}")).ShouldBe(new HttpAnswer(200, key));
+        (await nodes.RequestAllAsync($"GET /cache/default/py{escaped}")).ShouldBe(new HttpReply(200, key));
+        (await nodes.RequestAllAsync($"GET /py/default/py{escaped}")).ShouldBe(new HttpReply(200, key));
     }
 
     [Theory]
@@ -25,6 +25,6 @@ public sealed class PythonCacheTests(DialectCluster nodes)
     [InlineData("GET /cache/scores/", 400, "bad request: the path must end with {group}/{key}")]
     [InlineData("GET /cache/scores/%c3", 400, "The key is not UTF-8.")]
     [InlineData("DELETE /cache/scores/Tom", 405, "DELETE is not allowed on this path; it takes GET, HEAD.")]
-    public async Task Request_ThatHasNoValue_IsAnsweredWithWhy(string request, int status, string reason) =>
-        (await nodes.AskAllAsync(request)).ShouldBe(new HttpAnswer(status, $"{reason}\n"));
+    public async Task Request_ThatHasNoValue_ReturnsTheReason(string request, int status, string reason) =>
+        (await nodes.RequestAllAsync(request)).ShouldBe(new HttpReply(status, $"{reason}\n"));
 }

@@ -7,29 +7,29 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 
 [Collection(typeof(OneCluster))]
 [Trait("Program", "native")]
-public sealed class SpringcacheTests(DialectCluster nodes)
+public sealed class SpringcacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("springcache");
 
     [Theory]
-    [MemberData(nameof(DialectCluster.OddKeys), MemberType = typeof(DialectCluster))]
+    [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
     public async Task Set_ByFormOrQuery_IsReadThroughEveryNode(string text)
     {
         string escaped = WebUtility.UrlEncode(text), key = $"key=spring{escaped}";
 
-        (await nodes.AskAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text.ShouldBe("done\n");
-        (await nodes.AskAllAsync($"GET /api/get?{key}")).ShouldBe(HttpAnswer.Bytes($"value={text}\n"));
-        (await nodes.AskAsync($"GET /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
-        (await nodes.AskAllAsync($"GET /spring/api/get?{key}")).ShouldBe(HttpAnswer.Bytes("value=\n"));
+        (await nodes.RequestAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text.ShouldBe("done\n");
+        (await nodes.RequestAllAsync($"GET /api/get?{key}")).ShouldBe(HttpReply.Bytes($"value={text}\n"));
+        (await nodes.RequestAsync($"GET /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
+        (await nodes.RequestAllAsync($"GET /spring/api/get?{key}")).ShouldBe(HttpReply.Bytes("value=\n"));
     }
 
     [Fact]
-    public async Task Set_OfALongValue_IsReadWhole()
+    public async Task Set_OfALargeValue_IsReadWhole()
     {
-        await nodes.AskAsync("POST /api/set", $"value={new string('+', 300_000)}&key=spring-long&expire=1");
+        await nodes.RequestAsync("POST /api/set", $"value={new string('+', 300_000)}&key=spring-long&expire=1");
 
-        (await nodes.AskAllAsync("GET /api/get?key=spring-long")).Text.ShouldBe($"value={new string(' ', 300_000)}\n");
+        (await nodes.RequestAllAsync("GET /api/get?key=spring-long")).Text.ShouldBe($"value={new string(' ', 300_000)}\n");
     }
 
     [Theory]
@@ -37,9 +37,9 @@ public sealed class SpringcacheTests(DialectCluster nodes)
     [InlineData("false")]
     public async Task Set_WithExpireAndHot_ReachesTheOwnerWithBoth(string hot)
     {
-        await nodes.AskAsync("POST /api/set", $"key=spring-{hot}&value=1&expire=5&hot={hot}");
+        await nodes.RequestAsync("POST /api/set", $"key=spring-{hot}&value=1&expire=5&hot={hot}");
 
-        var entry = JsonElement.Parse((await nodes.AskAsync($"GET /explainz/default/spring-{hot}")).Text);
+        var entry = JsonElement.Parse((await nodes.RequestAsync($"GET /explainz/default/spring-{hot}")).Text);
         entry.GetProperty("timeToLiveMilliseconds").GetInt64().ShouldBeInRange(240_001, 300_000);
         entry.GetProperty("hot").GetRawText().ShouldBe(hot);
     }
@@ -49,9 +49,9 @@ public sealed class SpringcacheTests(DialectCluster nodes)
     {
         await nodes.SetAsync("spring-over", "old");
 
-        (await nodes.AskAsync("POST /api/set", "key=spring-over&value=new&expire=0")).Text.ShouldBe("done\n");
+        (await nodes.RequestAsync("POST /api/set", "key=spring-over&value=new&expire=0")).Text.ShouldBe("done\n");
 
-        (await nodes.AskAllAsync("GET /api/get?key=spring-over")).Status.ShouldBe(404);
+        (await nodes.RequestAllAsync("GET /api/get?key=spring-over")).Status.ShouldBe(404);
     }
 
     [Theory]
@@ -63,17 +63,17 @@ public sealed class SpringcacheTests(DialectCluster nodes)
     [InlineData("expire=1&hot=yes", "Invaild Param \"hot\" ")]
     [InlineData("expire=1&key", "key is required")]
     [InlineData("expire=1&value=100%", "The field value has a % without two hexadecimal digits; % itself is %25.")]
-    public async Task Set_WithAWrongField_IsRefusedAndNotKept(string form, string reason)
+    public async Task Set_WithAWrongField_IsRefusedAndNotStored(string form, string reason)
     {
-        (await nodes.AskAsync("POST /api/set?key=spring-bad", form)).ShouldBe(new HttpAnswer(400, $"{reason}\n"));
-        (await nodes.AskAsync("GET /api/get?key=spring-bad")).Status.ShouldBe(404);
+        (await nodes.RequestAsync("POST /api/set?key=spring-bad", form)).ShouldBe(new HttpReply(400, $"{reason}\n"));
+        (await nodes.RequestAsync("GET /api/get?key=spring-bad")).Status.ShouldBe(404);
     }
 
     [Fact]
     public async Task Form_OfTooManyFields_IsRefused()
     {
-        (await nodes.AskAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status.ShouldBe(200);
-        (await nodes.AskAsync("POST /api/set", $"key=spring-many{new string('&', 1000)}expire=1")).Status.ShouldBe(413);
+        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status.ShouldBe(200);
+        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 1000)}expire=1")).Status.ShouldBe(413);
     }
 
     [Theory]
@@ -81,7 +81,7 @@ public sealed class SpringcacheTests(DialectCluster nodes)
     [InlineData("peer=", 400, "peer is not allow empty!")]
     [InlineData("peer=node", 404, "No member of this cluster has that name.")]
     public async Task SetPeer_ByItsName_IsAnswered(string form, int status, string text) =>
-        (await nodes.AskAllAsync("POST /setpeer", form)).ShouldBe(new HttpAnswer(status, $"{text}\n"));
+        (await nodes.RequestAllAsync("POST /setpeer", form)).ShouldBe(new HttpReply(status, $"{text}\n"));
 
     [Fact]
     [Trait("Tier", "full")]

@@ -8,7 +8,7 @@ namespace Pinyon.Cluster.Tests.Monitoring;
 /// <summary>The system's Chromium, started for the first test that opens a page. One page is open at a time.</summary>
 public sealed class Chromium : IAsyncDisposable
 {
-    private const float Patience = 120_000;
+    private const float PageTimeout = 120_000;
 
     private IPlaywright? _playwright;
     private IBrowser? _browser;
@@ -29,13 +29,13 @@ public sealed class Chromium : IAsyncDisposable
     public async Task<IPage> OpenAsync(string url, float scale = 1)
     {
         string program = Tier.RequireProgram("chromium");
-        Assertions.SetDefaultExpectTimeout(Patience);
+        Assertions.SetDefaultExpectTimeout(PageTimeout);
         _playwright ??= await Playwright.CreateAsync();
         _browser ??= await _playwright.Chromium.LaunchAsync(
             new() { ExecutablePath = program, Args = ["--disable-gpu"] });
         foreach (IBrowserContext last in _browser.Contexts) await last.CloseAsync();
         IBrowserContext context = await _browser.NewContextAsync(new() { DeviceScaleFactor = scale });
-        context.SetDefaultTimeout(Patience);
+        context.SetDefaultTimeout(PageTimeout);
         IPage page = await context.NewPageAsync();
         ConcurrentQueue<string> errors = Errors = new();
         page.Console += (_, message) => errors.Enqueue(message.Text);

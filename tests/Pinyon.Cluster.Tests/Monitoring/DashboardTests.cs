@@ -55,7 +55,7 @@ public sealed class DashboardTests(Chromium chromium)
     [Fact]
     [Trait("Program", "native")]
     [Trait("Tier", "full")]
-    public async Task Page_OfANodeWithTokens_AsksForOneAndRemovesWithTheRightToWrite()
+    public async Task Page_OfANodeWithTokens_PromptsForOneAndRemovesWithWritePermission()
     {
         string file = Path.GetTempFileName();
         await using var removal = new FileStream(
@@ -90,7 +90,7 @@ public sealed class DashboardTests(Chromium chromium)
     [InlineData("Development", "[::1]:5000", HttpStatusCode.OK)]
     [InlineData("Development", "localhost.example", HttpStatusCode.Forbidden)]
     [InlineData("Development", "localhost", HttpStatusCode.Forbidden, "192.0.2.7")]
-    public async Task Application_ThatSaysNothingOfAccess_ShowsItOnlyInDevelopment(
+    public async Task Application_WithoutAnAccessPolicy_ShowsItOnlyInDevelopment(
         string name, string host, HttpStatusCode expected, string client = "::ffff:127.0.0.1")
     {
         await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), name);
@@ -105,10 +105,10 @@ public sealed class DashboardTests(Chromium chromium)
 
         foreach (string path in (string[])["ui/", "ui/api/state", Pine])
         {
-            (await web.AskAsync(path)).Status.ShouldBe(expected, path);
+            (await web.RequestAsync(path)).Status.ShouldBe(expected, path);
         }
 
-        (await web.AskAsync(Pine, "DELETE")).Status.ShouldBe(HttpStatusCode.Forbidden);
+        (await web.RequestAsync(Pine, "DELETE")).Status.ShouldBe(HttpStatusCode.Forbidden);
     }
 
     [Theory]
@@ -131,8 +131,8 @@ public sealed class DashboardTests(Chromium chromium)
         await web.Group.SetAsync("pine", Nut, Cancellation);
         web.Client.DefaultRequestHeaders.Add("Roles", roles);
 
-        (await web.AskAsync("ui/api/state")).Text.Contains("web1").ShouldBe(sees);
-        await web.AskAsync(Pine, "DELETE");
+        (await web.RequestAsync("ui/api/state")).Text.Contains("web1").ShouldBe(sees);
+        await web.RequestAsync(Pine, "DELETE");
 
         (await web.Group.GetAsync("pine", Cancellation) is null).ShouldBe(removes);
     }
@@ -146,17 +146,17 @@ public sealed class DashboardTests(Chromium chromium)
         for (int i = 0; i < 20; i++) await HeatAsync(web.Group, $"{i}".PadRight(20_000, 'x'), 100);
         await web.Group.SetAsync("pine", Nut, Cancellation);
 
-        string state = (await web.AskAsync("ui/api/state")).Text;
+        string state = (await web.RequestAsync("ui/api/state")).Text;
 
         state.Length.ShouldBeInRange(6_000, 9_000);
-        (state + await web.AskAsync(Pine)).ShouldNotContain("secret");
-        (await web.AskAsync("ui/api/key?group=default")).Text.ShouldBe("A key must be 1 to 65535 bytes long.\n");
-        (await web.AskAsync("ui/api/key?group=x&key=y")).Text.ShouldBe("There is no such group.\n");
-        (await web.AskAsync($"{Pine}%ff%ed%a0%80")).Status.ShouldBe(HttpStatusCode.OK);
+        (state + await web.RequestAsync(Pine)).ShouldNotContain("secret");
+        (await web.RequestAsync("ui/api/key?group=default")).Text.ShouldBe("A key must be 1 to 65535 bytes long.\n");
+        (await web.RequestAsync("ui/api/key?group=x&key=y")).Text.ShouldBe("There is no such group.\n");
+        (await web.RequestAsync($"{Pine}%ff%ed%a0%80")).Status.ShouldBe(HttpStatusCode.OK);
     }
 
     [Fact]
-    public async Task Traffic_OfAHybridCache_IncludesItsFirstLevelAndItsFactories()
+    public async Task Traffic_OfAHybridCache_IncludesItsL1AndItsFactories()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHybridCache());
         web.App.MapPinyonDashboard().AllowAnonymous();
@@ -168,7 +168,7 @@ public sealed class DashboardTests(Chromium chromium)
             await cache.GetOrCreateAsync("pine", _ => ValueTask.FromResult("nut"), cancellationToken: Cancellation);
         }
 
-        JsonNode group = JsonNode.Parse((await web.AskAsync("ui/api/state")).Text)!["groups"]!.AsArray()
+        JsonNode group = JsonNode.Parse((await web.RequestAsync("ui/api/state")).Text)!["groups"]!.AsArray()
             .Single(each => (string?)each!["name"] == "hybrid")!;
         $"{group["reads"]} reads, {group["hits"]} hits, {group["loads"]} load".ShouldBe("100 reads, 99 hits, 1 load");
     }
@@ -195,10 +195,10 @@ public sealed class DashboardTests(Chromium chromium)
         await field.PressAsync("Enter");
     }
 
-    private static async Task<string> TokenAsync(string file, string rights)
+    private static async Task<string> TokenAsync(string file, string permissions)
     {
         string note =
-            await Tool.RunAsync("sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", rights]);
+            await Tool.RunAsync("sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", permissions]);
         return note.Split('\n').Single(line => line.StartsWith(' ')).Trim();
     }
 }

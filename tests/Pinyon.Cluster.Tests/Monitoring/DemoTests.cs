@@ -21,7 +21,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothing()
     {
         await chromium.OpenAsync("about:blank");
-        await using FileStream turn = await RunScript.TakeTurnAsync();
+        await using FileStream turn = await RunScript.ReservePortsAsync();
         await TmuxAsync("new-session", "-d", "-x", "80", "-y", "24", "-c", RunScript.Root,
             "env -u MSBuildExtensionsPath -u MSBuildSDKsPath -u MSBUILD_EXE_PATH ./run.sh demo; echo ended $?; cat");
         try

@@ -50,8 +50,8 @@ public sealed class HealthTests
 
         await web.Node.LeaveAsync(Cancellation);
         (await CheckAsync(web)).ShouldBe("Unhealthy: The node is draining.");
-        (await web.AskAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.ServiceUnavailable);
-        (await web.AskAsync("healthz/live")).Status.ShouldBe(HttpStatusCode.OK);
+        (await web.RequestAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.ServiceUnavailable);
+        (await web.RequestAsync("healthz/live")).Status.ShouldBe(HttpStatusCode.OK);
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class HealthTests
 
         await Tool.UntilAsync(() => CheckAsync(web), "Degraded: One member cannot be reached.");
 
-        (await web.AskAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.OK);
+        (await web.RequestAsync("healthz/ready")).Status.ShouldBe(HttpStatusCode.OK);
     }
 
     private static async Task<string> CheckAsync(WebNode web)

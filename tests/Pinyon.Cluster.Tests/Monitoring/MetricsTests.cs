@@ -27,7 +27,7 @@ public sealed class MetricsTests
         await web.Group.GetAsync("pine", Cancellation);
 
         string[] theirs =
-            [.. (await web.AskAsync("theirs")).Text.Split('\n').Where(line => line.Contains("# TYPE pinyon"))];
+            [.. (await web.RequestAsync("theirs")).Text.Split('\n').Where(line => line.Contains("# TYPE pinyon"))];
 
         theirs.Length.ShouldBeGreaterThan(50);
         theirs.Except(await ScrapeAsync(web)).ShouldBeEmpty();
@@ -67,7 +67,7 @@ public sealed class MetricsTests
     }
 
     [Fact]
-    public async Task Series_WithoutEnd_AreBoundedAndMakeRoom()
+    public async Task Series_WithoutLimit_AreBoundedAndEvictOldSeries()
     {
         await using var web = new WebNode();
         await web.StartAsync();
@@ -98,14 +98,14 @@ public sealed class MetricsTests
         Task[] unread = [.. clients.Select(pipe =>
             scrape(new DefaultHttpContext { Response = { Body = pipe.Writer.AsStream() } }))];
 
-        (await web.AskAsync("metrics")).Text.ShouldBe("Too many reports are being sent. Try again.\n");
+        (await web.RequestAsync("metrics")).Text.ShouldBe("Too many reports are being sent. Try again.\n");
 
         time.Advance(TimeSpan.FromSeconds(5));
         await Task.WhenAll(unread).WaitAsync(TimeSpan.FromMinutes(2), TestContext.Current.CancellationToken);
-        (await web.AskAsync("metrics")).Text.ShouldStartWith("# HELP");
+        (await web.RequestAsync("metrics")).Text.ShouldStartWith("# HELP");
     }
 
     private static Meter MeterOf(WebNode web) => web.App.Services.GetRequiredService<IMeterFactory>().Create("Pinyon");
 
-    private static async Task<string[]> ScrapeAsync(WebNode web) => (await web.AskAsync("metrics")).Text.Split('\n');
+    private static async Task<string[]> ScrapeAsync(WebNode web) => (await web.RequestAsync("metrics")).Text.Split('\n');
 }

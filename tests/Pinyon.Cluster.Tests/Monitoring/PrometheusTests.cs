@@ -39,7 +39,7 @@ public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Scrape_ByPromtool_IsFaultless() => await CheckAsync(await ScrapeAsync(), "metrics <");
+    public async Task Scrape_ByPromtool_HasNoErrors() => await CheckAsync(await ScrapeAsync(), "metrics <");
 
     [Fact]
     [Trait("Tier", "full")]

@@ -33,7 +33,7 @@ internal sealed class WebNode : IAsyncDisposable
 
     public Task StartAsync() => App.StartAsync(Cancellation);
 
-    public async Task<(HttpStatusCode Status, string Text)> AskAsync(string path, string method = "GET")
+    public async Task<(HttpStatusCode Status, string Text)> RequestAsync(string path, string method = "GET")
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), path);
         using HttpResponseMessage answer = await Client.SendAsync(request, Cancellation);

@@ -5,7 +5,7 @@ namespace Pinyon.Load.Tests.Figures;
 public sealed class LatencyHistogramTests
 {
     private const int Seed = 20261120;
-    private const long LongestTold = (1L << 36) - 1;
+    private const long MaxTrackedDuration = (1L << 36) - 1;
 
     private static readonly double[] Shares = [0, 0.001, 0.1, 0.5, 0.9, 0.99, 0.999, 1];
 
@@ -14,7 +14,7 @@ public sealed class LatencyHistogramTests
     [InlineData(2, 10_000)]
     [InlineData(1000, 10_000)]
     [InlineData(100_000, 10_000_000)]
-    [InlineData(1_000_000, LongestTold)]
+    [InlineData(1_000_000, MaxTrackedDuration)]
     public void Quantile_RandomDurations_IsTheSortedOneWithinTheBound(int count, long longest)
     {
         // Log-uniform, so that there are as many short durations as long ones.
@@ -41,17 +41,17 @@ public sealed class LatencyHistogramTests
         {
             // The median of the two is the smaller value, so the result comes from its bucket and not from the exact
             // maximum.
-            LatencyHistogram histogram = HistogramOf([edge, LongestTold]);
+            LatencyHistogram histogram = HistogramOf([edge, MaxTrackedDuration]);
             ErrorOf(histogram.Quantile(0.5), edge).ShouldBeLessThanOrEqualTo(LatencyHistogram.ErrorBound, $"{edge} ns");
         }
     }
 
     [Fact]
-    public void Quantile_BelowTheFirstCut_IsExact()
+    public void Quantile_SmallDurations_IsExact()
     {
         for (long duration = 0; duration < 256; duration++)
         {
-            HistogramOf([duration, LongestTold]).Quantile(0.5).ShouldBe(duration);
+            HistogramOf([duration, MaxTrackedDuration]).Quantile(0.5).ShouldBe(duration);
         }
     }
 
@@ -62,17 +62,17 @@ public sealed class LatencyHistogramTests
     [InlineData(-0.1)]
     [InlineData(1.1)]
     [InlineData(double.NaN)]
-    public void Quantile_NoShare_Throws(double share) =>
+    public void Quantile_OutOfRange_Throws(double share) =>
         Should.Throw<ArgumentOutOfRangeException>(() => new LatencyHistogram().Quantile(share));
 
     [Fact]
     public void Record_LongerThanTheRange_KeepsTheMaximumAndCountsAsTheLongest()
     {
-        LatencyHistogram histogram = HistogramOf([long.MaxValue / 1000, LongestTold * 2, LongestTold * 4]);
+        LatencyHistogram histogram = HistogramOf([long.MaxValue / 1000, MaxTrackedDuration * 2, MaxTrackedDuration * 4]);
 
         histogram.Count.ShouldBe(3);
         histogram.Max.Ticks.ShouldBe(((long.MaxValue / 1000) + 50) / 100);
-        ErrorOf(histogram.Quantile(0.5), LongestTold).ShouldBeLessThanOrEqualTo(LatencyHistogram.ErrorBound);
+        ErrorOf(histogram.Quantile(0.5), MaxTrackedDuration).ShouldBeLessThanOrEqualTo(LatencyHistogram.ErrorBound);
     }
 
     [Fact]

@@ -13,8 +13,8 @@ public sealed class OptionRulesTests
     [InlineData("--peer a:1 --pid 2147483647", "no such process")]
     [InlineData("--http http://a --batch 2", "a request reads one key")]
     [InlineData("--peer a:1 --json no/such/folder.json", "no such folder")]
-    public async Task Faults_OptionsThatDoNotGoTogether_AreNamed(string line, string fault) =>
-        (await FaultsAsync(line)).ShouldHaveSingleItem().ShouldContain(fault);
+    public async Task Validate_ConflictingOptions_AreReported(string line, string fault) =>
+        (await GetErrorsAsync(line)).ShouldHaveSingleItem().ShouldContain(fault);
 
     [Theory]
     [InlineData("--http http://a,http://b")]
@@ -22,18 +22,18 @@ public sealed class OptionRulesTests
     [InlineData("--peer a:1 --batch 16 --verify --json -")]
     [InlineData("--member a=a:1 --batch 16")]
     [InlineData("--peer a:1 --json figures.json")]
-    public async Task Faults_OptionsInOrder_AreNone(string line) => (await FaultsAsync(line)).ShouldBeEmpty();
+    public async Task Validate_ValidOptions_ReturnsNoErrors(string line) => (await GetErrorsAsync(line)).ShouldBeEmpty();
 
     [Fact]
-    public async Task Faults_SeveralWrong_AreAllTold() =>
-        (await FaultsAsync("--verify --value-size 1 --json no/such/folder.json")).Count.ShouldBe(3);
+    public async Task Validate_SeveralWrong_AreAllReported() =>
+        (await GetErrorsAsync("--verify --value-size 1 --json no/such/folder.json")).Count.ShouldBe(3);
 
-    private static async Task<IReadOnlyList<string>> FaultsAsync(string line)
+    private static async Task<IReadOnlyList<string>> GetErrorsAsync(string line)
     {
         IReadOnlyList<string>? faults = null;
         var command = new LoadCommand((options, _) =>
         {
-            faults = OptionRules.Faults(options);
+            faults = OptionRules.Validate(options);
             return Task.FromResult(0);
         });
         await command.Root.Parse(line).InvokeAsync(cancellationToken: TestContext.Current.CancellationToken);

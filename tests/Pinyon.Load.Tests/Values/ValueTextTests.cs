@@ -8,18 +8,18 @@ public sealed class ValueTextTests
     [Theory]
     [InlineData(0, 64)]
     [InlineData(1234, 100)]
-    [InlineData(KeyText.MaxKeys - 1, ValueText.MinChecked)]
+    [InlineData(KeyText.MaxKeys - 1, ValueText.MinVerifiableSize)]
     public void IsOneOf_ValueOfTheKey_IsTrue(int key, int size)
     {
         ValueText values = OfSize(size);
 
-        values.IsOneOf(key, values.ToBytes(key, nonce: 7)).ShouldBeTrue();
-        values.IsOneOf(key, values.ToBytes(key, uint.MaxValue)).ShouldBeTrue();
+        values.IsValid(key, values.ToBytes(key, nonce: 7)).ShouldBeTrue();
+        values.IsValid(key, values.ToBytes(key, uint.MaxValue)).ShouldBeTrue();
     }
 
     [Fact]
     public void IsOneOf_ValueOfAnotherKey_IsFalse() =>
-        OfSize(64).IsOneOf(12, OfSize(64).ToBytes(123, nonce: 1)).ShouldBeFalse();
+        OfSize(64).IsValid(12, OfSize(64).ToBytes(123, nonce: 1)).ShouldBeFalse();
 
     [Fact]
     public void IsOneOf_AnyByteChanged_IsFalse()
@@ -29,7 +29,7 @@ public sealed class ValueTextTests
         {
             byte[] value = values.ToBytes(5, nonce: 1);
             value[i] ^= 1;
-            values.IsOneOf(5, value).ShouldBeFalse($"byte {i}");
+            values.IsValid(5, value).ShouldBeFalse($"byte {i}");
         }
     }
 
@@ -39,7 +39,7 @@ public sealed class ValueTextTests
         ValueText values = OfSize(64);
         byte[] torn = [.. values.ToBytes(5, nonce: 1)[..32], .. values.ToBytes(5, nonce: 2)[32..]];
 
-        values.IsOneOf(5, torn).ShouldBeFalse();
+        values.IsValid(5, torn).ShouldBeFalse();
     }
 
     [Fact]
@@ -47,8 +47,8 @@ public sealed class ValueTextTests
     {
         byte[] value = OfSize(64).ToBytes(5, nonce: 1);
 
-        OfSize(64).IsOneOf(5, value.AsSpan(1)).ShouldBeFalse();
-        OfSize(64).IsOneOf(5, []).ShouldBeFalse();
+        OfSize(64).IsValid(5, value.AsSpan(1)).ShouldBeFalse();
+        OfSize(64).IsValid(5, []).ShouldBeFalse();
     }
 
     [Fact]

@@ -13,7 +13,7 @@ public sealed class BulkClientTests : IAsyncLifetime
 {
     private const int MaxLength = 4 << 20;
 
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ManualTimeProvider _time = new();
     private readonly MessageBudgets _budgets;
@@ -50,13 +50,13 @@ public sealed class BulkClientTests : IAsyncLifetime
     [InlineData("Garbage", PeerFailure.InvalidMessage)]
     [InlineData("Reset", PeerFailure.Unreachable)]
     [InlineData("ResetWithin", PeerFailure.Unreachable)]
-    internal async Task Ask_MemberBreaksTheProtocol_FailsAndHoldsNothing(string how, PeerFailure failure)
+    internal async Task Send_MemberBreaksTheProtocol_FailsAndHoldsNothing(string how, PeerFailure failure)
     {
         await using GrpcHost host = await GrpcHost.StartAsync(
-            endpoints => Misbehaviour.Map(endpoints, Misbehaviour.All[how]));
+            endpoints => MisbehavingServers.Map(endpoints, MisbehavingServers.All[how]));
         using BulkClient client = Connect(host.Address.Port);
 
-        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
 
         fault.Failure.ShouldBe(failure, fault.ToString());
         fault.WasNeverSent.ShouldBeFalse();
@@ -65,16 +65,16 @@ public sealed class BulkClientTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_ReplyStopsOnItsWay_EndsLongBeforeTheDeadline()
+    public async Task Send_ReplyStalls_FailsLongBeforeTheDeadline()
     {
         byte[] half = [0, 0, 3, 0, 1];   // 192 KB are announced
-        await using GrpcHost host = await GrpcHost.StartAsync(endpoints => Misbehaviour.Map(endpoints, async context =>
+        await using GrpcHost host = await GrpcHost.StartAsync(endpoints => MisbehavingServers.Map(endpoints, async context =>
         {
-            await Misbehaviour.AnswerAsync(context, half);
+            await MisbehavingServers.ReplyAsync(context, half);
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
         }));
         using BulkClient client = Connect(host.Address.Port);
-        Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
         // until the client waits for the rest
         while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
 
@@ -85,37 +85,37 @@ public sealed class BulkClientTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_NobodyListens_WasNeverSent()
+    public async Task Send_NothingListens_WasNeverSent()
     {
         using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);
         reserved.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         int port = ((IPEndPoint)reserved.LocalEndPoint!).Port;
         using BulkClient client = Connect(port);
 
-        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        PeerException fault = await FailAsync(client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
 
         fault.Message.ShouldBe($"node2 (127.0.0.1:{port}) is unreachable: connection refused");
         fault.WasNeverSent.ShouldBeTrue();
     }
 
     [Fact]
-    public async Task Ask_NoAnswerInTime_IsTimedOutAndTheHandlerIsCancelled()
+    public async Task Send_NoReplyInTime_IsTimedOutAndTheHandlerIsCancelled()
     {
         _handler.Wait(heedsItsToken: true);
-        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
         await _handler.Arrived;
 
-        _time.Advance(Long);
+        _time.Advance(LongTimeout);
 
         (await failing).Failure.ShouldBe(PeerFailure.TimedOut);
         await _handler.Cancelled;
     }
 
     [Fact]
-    public async Task Ask_ClosedMeanwhile_IsUnreachableAndTheHandlerIsCancelled()
+    public async Task Send_ClosedMeanwhile_IsUnreachableAndTheHandlerIsCancelled()
     {
         _handler.Wait(heedsItsToken: true);
-        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token));
+        Task<PeerException> failing = FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
         await _handler.Arrived;
 
         _client.Dispose();
@@ -124,21 +124,21 @@ public sealed class BulkClientTests : IAsyncLifetime
         (fault.Failure, fault.WasNeverSent).ShouldBe((PeerFailure.Unreachable, false));
         fault.Message.ShouldContain("this node has closed the connection");
         await _handler.Cancelled;
-        (await FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), Long, Token)))
+        (await FailAsync(_client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token)))
             .Failure.ShouldBe(PeerFailure.Unreachable);
     }
 
     [Fact]
-    public async Task Fetch_ParkedReply_ComesOnce()
+    public async Task Fetch_DeferredReply_ComesOnce()
     {
         var waiting = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[200_000])]);
-        ulong ticket = _host.Parked.Add(waiting, connectionKey: this);
+        ulong replyId = _host.DeferredReplies.Add(waiting, connectionKey: this);
 
-        PeerReply reply = await _client.FetchAsync(ticket, Long, Token);
+        PeerReply reply = await _client.FetchAsync(replyId, LongTimeout, Token);
 
         (await reply.ReadToEndAsync(Token)).Results.Single().Value.Length.ShouldBe(200_000);
         _budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0, "it was read");
-        (await FailAsync(_client.FetchAsync(ticket, Long, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await FailAsync(_client.FetchAsync(replyId, LongTimeout, Token))).Failure.ShouldBe(PeerFailure.InvalidMessage);
     }
 
     /// <summary>
@@ -146,7 +146,7 @@ public sealed class BulkClientTests : IAsyncLifetime
     /// first request that gets its budget could not send its remaining data, and would hold the budget forever.
     /// </summary>
     [Fact]
-    public async Task Ask_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd()
+    public async Task Send_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd()
     {
         BudgetReservation all = _owners.RequestsReceived.TryReserve(MaxLength)!;
         PeerRequest request = PeerRequests.Delete("k"u8) with
@@ -155,7 +155,7 @@ public sealed class BulkClientTests : IAsyncLifetime
             Items = [new PeerItem("a", new byte[3 << 20]), new PeerItem("b", new byte[1])],
         };
         Task<PeerReply>[] asking = [.. Enumerable.Range(0, 24).Select(
-            _ => _client.CallAsync(request, Long, Token).AsTask())];
+            _ => _client.CallAsync(request, LongTimeout, Token).AsTask())];
         while (_owners.RequestsReceived.Statistics.Waiting < 3) await Task.Yield();
 
         all.Dispose();

@@ -19,20 +19,20 @@ public sealed class BulkServiceTests : IAsyncLifetime
     private readonly MessageBudgets _budgets;
     private readonly WaitingPeerHandler _handler = new();
     private GrpcHost _host = null!;
-    private RawBulk _client = null!;
+    private RawBulkClient _client = null!;
 
     public BulkServiceTests() => _budgets = new MessageBudgets(4 * MaxLength, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     private static byte[] Request { get; } =
-        Misbehaviour.Announced(Bytes.Of(PeerRequests.Set("key"u8, new byte[1_000]), RequestCodec.Write));
+        MisbehavingServers.WithLengthPrefix(Bytes.Of(PeerRequests.Set("key"u8, new byte[1_000]), RequestCodec.Write));
 
     public async ValueTask InitializeAsync()
     {
         _host = await GrpcHost.StartAsync(
             _handler, new PeeringOptions { MaxMessageBytes = MaxLength, TimeProvider = _time }, _budgets);
-        _client = new RawBulk(_host.Address);
+        _client = new RawBulkClient(_host.Address);
     }
 
     public async ValueTask DisposeAsync()
@@ -45,9 +45,9 @@ public sealed class BulkServiceTests : IAsyncLifetime
     [InlineData(5)]
     [InlineData(100)]
     [InlineData(10_000)]
-    public async Task Ask_InPiecesOfAnySize_IsAnswered(int size)
+    public async Task Send_InChunksOfAnySize_IsAnswered(int size)
     {
-        byte[] reply = await _client.AskAsync(Request.Chunk(size), Token);
+        byte[] reply = await _client.CallAsync(Request.Chunk(size), Token);
 
         ReplyCodec.Read(reply, out PeerReply? read).ShouldBe(ProtocolError.None);
         read!.Results.Single().Value.ToArray().ShouldBe("key"u8.ToArray());
@@ -69,7 +69,7 @@ public sealed class BulkServiceTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Refused))]
-    public async Task Ask_Invalid_IsRefusedBeforeMemoryIsTaken(string what, byte[][] pieces, StatusCode status)
+    public async Task Send_Invalid_IsRefusedBeforeMemoryIsTaken(string what, byte[][] pieces, StatusCode status)
     {
         RpcException fault = await _client.FailAsync(pieces, Token);
 
@@ -77,11 +77,11 @@ public sealed class BulkServiceTests : IAsyncLifetime
         fault.Status.Detail.ShouldNotBeEmpty();
         _handler.Requests.ShouldBeEmpty();
         _budgets.RequestsReceived.Statistics.PeakBytes.ShouldBe(0);
-        _host.Complaints.ShouldBeEmpty();
+        _host.Warnings.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Ask_HandlerThrows_IsLoggedButNotTold()
+    public async Task Send_HandlerThrows_IsLoggedButNotRevealed()
     {
         _handler.Answer = (_, _) => throw new InvalidOperationException("a secret of the house");
 
@@ -89,13 +89,13 @@ public sealed class BulkServiceTests : IAsyncLifetime
 
         fault.StatusCode.ShouldBe(StatusCode.Unknown);
         fault.Status.Detail.ShouldNotContain("secret");
-        _host.Complaints.ShouldHaveSingleItem().ShouldContain("a secret of the house");
+        _host.Warnings.ShouldHaveSingleItem().ShouldContain("a secret of the house");
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Ask_HandlerOutlivesTheLimitOfTheServer_IsDeadlineExceeded(bool heedsItsToken)
+    public async Task Send_HandlerOutlivesTheLimitOfTheServer_IsDeadlineExceeded(bool heedsItsToken)
     {
         _handler.Wait(heedsItsToken);
         Task<RpcException> failing = _client.FailAsync([Request], Token);
@@ -106,11 +106,11 @@ public sealed class BulkServiceTests : IAsyncLifetime
         _time.Advance(TimeSpan.FromSeconds(0.1));
 
         (await failing).StatusCode.ShouldBe(StatusCode.DeadlineExceeded);
-        _host.Complaints.ShouldBeEmpty();
+        _host.Warnings.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Ask_AbandonedHandlerFailsLater_IsLogged()
+    public async Task Send_AbandonedHandlerFailsLater_IsLogged()
     {
         _handler.Wait(heedsItsToken: false);
         Task<RpcException> failing = _client.FailAsync([Request], Token);
@@ -120,11 +120,11 @@ public sealed class BulkServiceTests : IAsyncLifetime
 
         _handler.Fail(new InvalidOperationException("too late"));
 
-        _host.Complaints.ShouldHaveSingleItem().ShouldContain("too late");
+        _host.Warnings.ShouldHaveSingleItem().ShouldContain("too late");
     }
 
     [Fact]
-    public async Task Ask_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline()
+    public async Task Send_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline()
     {
         Task<StatusCode> stalling = _client.StallAsync(null, Token);
         // until the service waits for the first byte
@@ -136,18 +136,18 @@ public sealed class BulkServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ask_ClientLeaves_CancelsTheHandlerQuietly()
+    public async Task Send_ClientLeaves_CancelsTheHandlerQuietly()
     {
         _handler.Wait(heedsItsToken: true);
         using var leaving = CancellationTokenSource.CreateLinkedTokenSource(Token);
-        Task<byte[]> asking = _client.AskAsync([Request], leaving.Token);
+        Task<byte[]> asking = _client.CallAsync([Request], leaving.Token);
         await _handler.Arrived;
 
         await leaving.CancelAsync();
 
         await Should.ThrowAsync<RpcException>(asking);
         await _handler.Cancelled;
-        _host.Complaints.ShouldBeEmpty();
+        _host.Warnings.ShouldBeEmpty();
     }
 
     [Fact]

@@ -22,7 +22,7 @@ public sealed class OutgoingMessageTests
             using var limits = new BulkCallTimeouts(time, TimeSpan.FromMinutes(1), caller.Token);
             SynchronizationContext.Current!.Post(_ => caller.Cancel(), null);   // as soon as the thread is free
 
-            Task sending = message.SendAsync(new Void(), value, limits);
+            Task sending = message.SendAsync(new DiscardingWriter(), value, limits);
             while (!sending.IsCompleted) await Task.Yield();
             sending.IsCanceled.ShouldBeTrue();
         });
@@ -31,7 +31,7 @@ public sealed class OutgoingMessageTests
     }
 
     /// <summary>Discards every write immediately, as Kestrel does for a cancelled call.</summary>
-    private sealed class Void : IAsyncStreamWriter<Chunk>
+    private sealed class DiscardingWriter : IAsyncStreamWriter<Chunk>
     {
         public WriteOptions? WriteOptions { get; set; }
 

@@ -13,10 +13,10 @@ public sealed class DamagedMessageTests
     /// The maximum allocation per message byte. The worst valid message consists of empty results, each 3 bytes on the
     /// wire and about 90 in memory.
     /// </summary>
-    private const int MostPerByte = 40;
+    private const int MaxAllocationPerByte = 40;
 
     [Fact]
-    public void Read_CutAtAnyByte_IsAFault()
+    public void Read_CutAtAnyByte_IsAProtocolError()
     {
         var random = new Random(Seed);
         foreach (PeerOperation operation in Messages.Operations)
@@ -66,7 +66,7 @@ public sealed class DamagedMessageTests
 
             long taken = BytesTakenBy(bytes, isRequest, where);
 
-            taken.ShouldBeLessThan(4096 + (MostPerByte * (long)bytes.Length), where);
+            taken.ShouldBeLessThan(4096 + (MaxAllocationPerByte * (long)bytes.Length), where);
         }
     }
 

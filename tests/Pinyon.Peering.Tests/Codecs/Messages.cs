@@ -97,7 +97,7 @@ internal static class Messages
             AnyNumber(random))
         {
             TimeToIdle = AnyTime(random),
-            Tags = IsYes(random) ? default : [.. AnyPieces(random, random.Next(1, 17))],
+            Tags = IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 17))],
             IsHot = IsYes(random),
         };
         return operation switch
@@ -152,7 +152,7 @@ internal static class Messages
     }
 
     private static PeerScanPage AnyPage(Random random) =>
-        new(AnyNumber(random), random.Next(), [.. AnyPieces(random, random.Next(9))]);
+        new(AnyNumber(random), random.Next(), [.. AnyByteStrings(random, random.Next(9))]);
 
     private static bool IsYes(Random random) => random.Next(2) == 0;
 
@@ -173,7 +173,7 @@ internal static class Messages
     }
 
     /// <summary>Returns random byte strings, for use as tags or as the keys of a scan page.</summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> AnyPieces(Random random, int count) =>
+    private static IEnumerable<ReadOnlyMemory<byte>> AnyByteStrings(Random random, int count) =>
         Enumerable.Range(0, count).Select(_ => (ReadOnlyMemory<byte>)AnyBytes(random, 1, 50));
 
     private static string HexOf(ReadOnlyMemory<byte> bytes) => Convert.ToHexString(bytes.Span);

@@ -66,18 +66,18 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Read_ResultThatCannotBe_NamesItsFault()
+    public void Read_ResultThatIsInvalid_ReturnsItsError()
     {
         var found = new PeerResult(PeerStatus.Found);
 
-        Judge(found).ShouldBe(ProtocolError.None);
-        Judge(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
-        Judge(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
-        Judge(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
-        Judge(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
-        Judge(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) }).ShouldBe(ProtocolError.BadDuration);
-        Judge(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
-        Judge(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
+        Validate(found).ShouldBe(ProtocolError.None);
+        Validate(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
+        Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
+        Validate(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
         ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(ProtocolError.Unsupported);
     }
@@ -94,12 +94,12 @@ public sealed class ReplyCodecTests
     [InlineData("node2", "127.0.0.1:7947", 101, ProtocolError.BadOwner)]
     internal void Read_MovedToAnOwner_MustBeAMember(string name, string address, byte weight, ProtocolError expected)
     {
-        Judge(Moved(name, address, weight)).ShouldBe(expected);
-        Judge(Moved(new string('n', 256), address, 1)).ShouldBe(ProtocolError.BadOwner);
+        Validate(Moved(name, address, weight)).ShouldBe(expected);
+        Validate(Moved(new string('n', 256), address, 1)).ShouldBe(ProtocolError.BadOwner);
     }
 
     [Fact]
-    public void Read_PageThatCannotBe_NamesItsFault()
+    public void Read_PageThatIsInvalid_ReturnsItsError()
     {
         ReadOnlyMemory<byte> key = new byte[] { 97 };
 
@@ -111,7 +111,7 @@ public sealed class ReplyCodecTests
         JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.TooManyItems);
 
         static ProtocolError JudgePage(long count, params ReadOnlyMemory<byte>[] keys) =>
-            Judge(Messages.BytesOf(new PeerReply(
+            Validate(Messages.BytesOf(new PeerReply(
                 1, 2, [new PeerResult(PeerStatus.Found) { Page = new PeerScanPage(0, count, keys) }])));
     }
 
@@ -120,13 +120,13 @@ public sealed class ReplyCodecTests
     {
         PeerResult[] results = [.. Enumerable.Repeat(new PeerResult(PeerStatus.Found), 100_001)];
 
-        Judge(Messages.BytesOf(new PeerReply(1, 2, results[1..]))).ShouldBe(ProtocolError.None);
-        Judge(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Messages.BytesOf(new PeerReply(1, 2, results[1..]))).ShouldBe(ProtocolError.None);
+        Validate(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(ProtocolError.TooManyItems);
     }
 
-    private static ProtocolError Judge(PeerResult result) => Judge(Messages.BytesOf(new PeerReply(1, 2, [result])));
+    private static ProtocolError Validate(PeerResult result) => Validate(Messages.BytesOf(new PeerReply(1, 2, [result])));
 
-    private static ProtocolError Judge(byte[] bytes)
+    private static ProtocolError Validate(byte[] bytes)
     {
         ProtocolError fault = ReplyCodec.Read(bytes, out PeerReply? read);
         (read is null).ShouldBe(fault is not ProtocolError.None);

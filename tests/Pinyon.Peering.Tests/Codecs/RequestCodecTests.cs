@@ -71,7 +71,7 @@ public sealed class RequestCodecTests
         {
             var writer = new ExactWriter();
             RequestCodec.Write(Messages.AnyRequest(random, operation), writer);
-            writer.Written.ShouldBe(writer.Asked, $"{operation}, seed {Seed}");
+            writer.Written.ShouldBe(writer.Requested, $"{operation}, seed {Seed}");
         }
     }
 
@@ -133,16 +133,16 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_NamesThatCannotBe_NamesItsFault()
+    public void Read_InvalidNames_ReturnsItsError()
     {
         PeerRequest request = Of(PeerOperation.Get, new PeerItem("k"));
 
-        Judge(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
-        Judge(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
-        Judge(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
-        Judge(request with { Header = Header with { LeaseHolder = new string('ß', 255) } })
+        Validate(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
+        Validate(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
+        Validate(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
+        Validate(request with { Header = Header with { LeaseHolder = new string('ß', 255) } })
             .ShouldBe(ProtocolError.None);
-        Judge(request with { Header = Header with { LeaseHolder = new string('h', 256) } })
+        Validate(request with { Header = Header with { LeaseHolder = new string('h', 256) } })
             .ShouldBe(ProtocolError.BadLeaseHolder);
         byte[] bytes = Messages.BytesOf(request);
         RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _)
@@ -158,20 +158,20 @@ public sealed class RequestCodecTests
         foreach (PeerOperation operation in Messages.Operations)
         {
             bool takesNone = operation is PeerOperation.Invalidate or PeerOperation.RenewReadLease;
-            Judge(Of(operation)).ShouldBe(takesNone ? ProtocolError.None : ProtocolError.NoItems, $"{operation}");
+            Validate(Of(operation)).ShouldBe(takesNone ? ProtocolError.None : ProtocolError.NoItems, $"{operation}");
         }
 
-        Judge(Of(PeerOperation.Get, two)).ShouldBe(ProtocolError.None);
-        Judge(Of(PeerOperation.RenewReadLease, two[0])).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.Clear, default, default)).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.Publish, two)).ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
+        Validate(Of(PeerOperation.Get, two)).ShouldBe(ProtocolError.None);
+        Validate(Of(PeerOperation.RenewReadLease, two[0])).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.Clear, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.Publish, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
             .ShouldBe(ProtocolError.TooManyItems);
-        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
-        Judge(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
+        Validate(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(ProtocolError.TooManyItems);
     }
 
     [Theory]
@@ -184,12 +184,12 @@ public sealed class RequestCodecTests
     [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
-        Judge(Of(
+        Validate(Of(
             Enum.Parse<PeerOperation>(operation),
             new PeerItem(length == 0 ? default : new CacheKey(new byte[length])))).ShouldBe(expected);
 
     [Fact]
-    public void Read_ItemThatCannotBe_NamesItsFault()
+    public void Read_ItemThatIsInvalid_ReturnsItsError()
     {
         var item = new PeerItem("k");
         var tag = new ReadOnlyMemory<byte>(new byte[255]);
@@ -207,11 +207,11 @@ public sealed class RequestCodecTests
         RequestCodec.Read(Damage.Put(conditional, conditional.Length - 1, 4), out _)
             .ShouldBe(ProtocolError.UnknownCondition);
 
-        static ProtocolError JudgeSet(PeerItem item) => Judge(Of(PeerOperation.Set, item));
+        static ProtocolError JudgeSet(PeerItem item) => Validate(Of(PeerOperation.Set, item));
     }
 
     [Fact]
-    public void Read_StateThatCannotBe_NamesItsFault()
+    public void Read_StateThatIsInvalid_ReturnsItsError()
     {
         JudgeState(new PeerEntryState(1)).ShouldBe(ProtocolError.None);
         JudgeState(null).ShouldBe(ProtocolError.NoState);
@@ -220,11 +220,11 @@ public sealed class RequestCodecTests
         JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDuration);
 
         static ProtocolError JudgeState(PeerEntryState? state) =>
-            Judge(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
+            Validate(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
     }
 
     [Fact]
-    public void Read_UpdateThatCannotBe_NamesItsFault()
+    public void Read_UpdateThatIsInvalid_ReturnsItsError()
     {
         JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
         JudgeUpdate(null).ShouldBe(ProtocolError.BadUpdate);
@@ -232,18 +232,18 @@ public sealed class RequestCodecTests
         JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadUpdate);
 
         static ProtocolError JudgeUpdate(PeerUpdate? update) =>
-            Judge(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));
+            Validate(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));
     }
 
     [Fact]
-    public void Read_ScanThatCannotBe_NamesItsFault()
+    public void Read_ScanThatIsInvalid_ReturnsItsError()
     {
         JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(ProtocolError.None);
         JudgeScan(null).ShouldBe(ProtocolError.BadScan);
         JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadScan);
         JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadScan);
 
-        static ProtocolError JudgeScan(PeerScan? scan) => Judge(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
+        static ProtocolError JudgeScan(PeerScan? scan) => Validate(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
     }
 
     [Fact]
@@ -265,7 +265,7 @@ public sealed class RequestCodecTests
         item.Tags[0].ToArray().ShouldBe(new byte[3]);
     }
 
-    private static ProtocolError Judge(PeerRequest request)
+    private static ProtocolError Validate(PeerRequest request)
     {
         ProtocolError fault = RequestCodec.Read(Messages.BytesOf(request), out PeerRequest? read);
         (read is null).ShouldBe(fault is not ProtocolError.None);
@@ -278,7 +278,7 @@ public sealed class RequestCodecTests
     /// <summary>A buffer writer that returns exactly the requested size.</summary>
     private sealed class ExactWriter : IBufferWriter<byte>
     {
-        public int Asked { get; private set; }
+        public int Requested { get; private set; }
 
         public int Written { get; private set; }
 
@@ -286,7 +286,7 @@ public sealed class RequestCodecTests
 
         public Memory<byte> GetMemory(int sizeHint = 0)
         {
-            Asked += sizeHint;
+            Requested += sizeHint;
             return new byte[sizeHint];
         }
 

@@ -6,12 +6,12 @@ namespace Pinyon.Peering.Tests.Codecs;
 /// <summary>Tests messages whose single large value follows as a stream.</summary>
 public sealed class StreamedMessageTests
 {
-    private const int Long = 100_000;
+    private const int LargeLength = 100_000;
 
     [Fact]
-    public void WriteAndRead_ALongValueThatFollows_IsReadFromItsStream()
+    public void WriteAndRead_ALargeValueThatFollows_IsReadFromItsStream()
     {
-        using var value = new Following(Long);
+        using var value = new Following(LargeLength);
         var request = new PeerRequest(
             PeerOperation.Set, "g", new PeerHeader(1, 2, false, 3), [new PeerItem("k") { Stream = value }]);
         var reply = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]);
@@ -21,16 +21,16 @@ public sealed class StreamedMessageTests
 
         asked!.Items[0].Stream.ShouldBeSameAs(value);
         answered!.Results[0].Stream.ShouldBeSameAs(value);
-        (asked.Items[0].Length, answered.Results[0].Length).ShouldBe((Long, Long));
+        (asked.Items[0].Length, answered.Results[0].Length).ShouldBe((LargeLength, LargeLength));
     }
 
     [Theory]
-    [InlineData(Long - 1)]
-    [InlineData(Long + 1)]
+    [InlineData(LargeLength - 1)]
+    [InlineData(LargeLength + 1)]
     [InlineData(0)]
     public void Read_WithAnotherLengthThanFollows_IsMalformed(int follows)
     {
-        using var value = new Following(Long);
+        using var value = new Following(LargeLength);
         using var other = new Following(follows);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Found) { Stream = value }]));
 
@@ -43,7 +43,7 @@ public sealed class StreamedMessageTests
     [Fact]
     public void Read_WithoutAValueThoughOneFollows_IsMalformed()
     {
-        using var value = new Following(Long);
+        using var value = new Following(LargeLength);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound)]));
 
         ReplyCodec.Read(bytes, value, out _).ShouldBe(ProtocolError.Malformed);
@@ -53,9 +53,9 @@ public sealed class StreamedMessageTests
     /// The core library reads a stream only from the first item. A stream in any other item would be lost.
     /// </summary>
     [Fact]
-    public void Read_ValueThatFollowsIsNotTheFirstOrHasCompany_IsMalformed()
+    public void Read_StreamedValueIsNotTheFirstOrNotTheOnlyOne_IsMalformed()
     {
-        using var value = new Following(Long);
+        using var value = new Following(LargeLength);
         var header = new PeerHeader(1, 2, false, 3);
         var item = new PeerItem("k") { Stream = value };
         var result = new PeerResult(PeerStatus.Found) { Stream = value };

@@ -26,7 +26,7 @@ internal sealed class GrpcHost : IAsyncDisposable
     public Uri Address { get; }
 
     /// <summary>The logged warnings and errors.</summary>
-    public IReadOnlyCollection<string> Complaints => _log.Lines;
+    public IReadOnlyCollection<string> Warnings => _log.Lines;
 
     /// <summary>Starts a peer port.</summary>
     public static async Task<GrpcHost> StartAsync(
@@ -65,7 +65,7 @@ internal sealed class GrpcHost : IAsyncDisposable
     }
 
     /// <summary>The deferred replies of the peer port.</summary>
-    public DeferredReplyStore Parked => ((PeerServer)_server).DeferredReplies;
+    public DeferredReplyStore DeferredReplies => ((PeerServer)_server).DeferredReplies;
 
     /// <summary>The statistics of the peer port.</summary>
     public PeerPortStatistics Port => ((PeerServer)_server).Statistics;

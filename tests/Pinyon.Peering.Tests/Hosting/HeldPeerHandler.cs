@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Tests.Hosting;
 /// <summary>Returns each key as its value, after the test releases it.</summary>
 internal sealed class HeldPeerHandler : IPeerHandler
 {
-    private readonly ConcurrentDictionary<string, TaskCompletionSource> _asked = [];
+    private readonly ConcurrentDictionary<string, TaskCompletionSource> _requested = [];
     private readonly TaskCompletionSource _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TaskCompletionSource _free = Freed();
 
@@ -27,7 +27,7 @@ internal sealed class HeldPeerHandler : IPeerHandler
     public TaskCompletionSource Swap() => Interlocked.Exchange(ref _free, Freed());
 
     /// <summary>Completes when a request for that key has arrived.</summary>
-    public Task Asked(string key) => AskedFor(key).Task;
+    public Task WhenRequested(string key) => GetRequestSignal(key).Task;
 
     public void Release() => _free.TrySetResult();
 
@@ -37,7 +37,7 @@ internal sealed class HeldPeerHandler : IPeerHandler
         Task free = _free.Task;
         foreach (PeerItem item in request.Items)
         {
-            AskedFor(Encoding.ASCII.GetString(item.Key.Bytes.Span)).TrySetResult();
+            GetRequestSignal(Encoding.ASCII.GetString(item.Key.Bytes.Span)).TrySetResult();
         }
 
         _arrived.TrySetResult();
@@ -52,8 +52,8 @@ internal sealed class HeldPeerHandler : IPeerHandler
             new PeerResult(PeerStatus.Found, (byte[])[.. item.Key.Bytes.Span, .. new byte[Padding]]))]);
     }
 
-    private TaskCompletionSource AskedFor(string key) =>
-        _asked.GetOrAdd(key, static _ => new(TaskCreationOptions.RunContinuationsAsynchronously));
+    private TaskCompletionSource GetRequestSignal(string key) =>
+        _requested.GetOrAdd(key, static _ => new(TaskCreationOptions.RunContinuationsAsynchronously));
 
     private static TaskCompletionSource Freed()
     {

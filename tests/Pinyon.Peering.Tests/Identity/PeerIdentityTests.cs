@@ -10,13 +10,13 @@ namespace Pinyon.Peering.Tests.Identity;
 /// <summary>Tests mutual authentication of members on peer connections and bulk connections.</summary>
 public sealed class PeerIdentityTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
 
     private readonly RecordingPeerHandler _handler = new();
     private readonly ManualTimeProvider _time = new();
     private readonly MemberFiles _owner = new();
-    private readonly MemberFiles _asker = new();
+    private readonly MemberFiles _caller = new();
     private readonly TestAuthority _authority = new();
     private readonly LogRecorder _log = new();
     private GrpcHost? _host;
@@ -29,18 +29,18 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     {
         if (_host is not null) await _host.DisposeAsync();
         _owner.Dispose();
-        _asker.Dispose();
+        _caller.Dispose();
         _authority.Dispose();
     }
 
     [Theory]
     [InlineData(10)]
     [InlineData(3_000_000)]
-    public async Task Ask_MemberWithTheSameSecret_IsAnswered(int length)
+    public async Task Send_MemberWithTheSameSecret_IsAnswered(int length)
     {
         await StartAsync(MemberFiles.WithSecret("node1", MemberFiles.Secret));
 
-        await AskAsync(MemberFiles.WithSecret("node2", MemberFiles.Secret), length);
+        await SendAsync(MemberFiles.WithSecret("node2", MemberFiles.Secret), length);
 
         _handler.Requests.Count.ShouldBe(1);
     }
@@ -49,11 +49,11 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [InlineData("00", "11", false)]
     [InlineData("00", "00 11", true)]
     [InlineData("11 00", "00 11", true)]
-    public async Task Ask_WhileTheSecretChanges_NeedsACommonOne(string owner, string asker, bool isAnswered)
+    public async Task Send_WhileTheSecretChanges_NeedsACommonOne(string owner, string asker, bool isAnswered)
     {
         await StartAsync(MemberFiles.WithSecret("node1", Secrets(owner)));
 
-        Task asked = AskAsync(MemberFiles.WithSecret("node2", Secrets(asker)));
+        Task asked = SendAsync(MemberFiles.WithSecret("node2", Secrets(asker)));
 
         if (isAnswered) await asked;
         else (await Should.ThrowAsync<PeerException>(asked)).Message.ShouldContain("not created with the cluster");
@@ -63,12 +63,12 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(3_000_000)]
-    public async Task Ask_AnotherMemberThanExpected_IsUnreachableAndLearnsNothing(int length)
+    public async Task Send_AnotherMemberThanExpected_IsUnreachableAndReceivesNothing(int length)
     {
         await StartAsync(MemberFiles.WithSecret("node3", MemberFiles.Secret));
 
         var fault = await Should.ThrowAsync<PeerException>(
-            AskAsync(MemberFiles.WithSecret("node2", MemberFiles.Secret), length));
+            SendAsync(MemberFiles.WithSecret("node2", MemberFiles.Secret), length));
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
         fault.ToString().ShouldContain("its certificate is for node3");
@@ -80,7 +80,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     {
         using var next = new TestAuthority();
         PeerIdentity owner = Begin(_owner, "node1");
-        PeerIdentity asker = Begin(_asker, "node2");
+        PeerIdentity asker = Begin(_caller, "node2");
         await StartAsync(owner);
         using var stop = new CancellationTokenSource();
         using var answered = new SemaphoreSlim(0);
@@ -89,7 +89,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         await ChangeAsync(files => files.WriteAuthorities(_authority, next), answered, load);
         string before = Thumbprint(owner);
         _owner.WriteCertificate(next.Issue("node1"));
-        _asker.WriteCertificate(next.Issue("node2"));
+        _caller.WriteCertificate(next.Issue("node2"));
         await ChangeAsync(_ => { }, answered, load);
         await ChangeAsync(files => files.WriteAuthorities(next), answered, load);
 
@@ -113,12 +113,12 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Files_ThatAreMissing_AreAFaultAtTheStart() =>
+    public void Files_ThatAreMissing_FailAtStartup() =>
         Should.Throw<InvalidDataException>(() => PeerIdentity.FromSecret("node1", _owner.SecretFile))
             .Message.ShouldContain(_owner.SecretFile);
 
     [Fact]
-    public void Files_WithoutAnEnd_AreAFaultAtTheStart()
+    public void Files_ThatAreEndless_FailAtStartup()
     {
         if (!File.Exists("/dev/zero")) Assert.Skip("This system has no such device.");
 
@@ -145,13 +145,13 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private async Task StartAsync(PeerIdentity identity) =>
         _host = await GrpcHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
 
-    private async Task AskAsync(PeerIdentity identity, int length = 10)
+    private async Task SendAsync(PeerIdentity identity, int length = 10)
     {
         using var transport = new PeerTransport(
-            new PeeringOptions { Identity = identity, ConnectTimeout = Long, TimeProvider = new ManualTimeProvider() });
+            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));
-        PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token)
-            .AsTask().WaitAsync(Long, Token);
+        PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
+            .AsTask().WaitAsync(LongTimeout, Token);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
     }
 
@@ -163,7 +163,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     {
         for (int i = 0; !stopping.IsCancellationRequested; i++)
         {
-            await AskAsync(identity, i % 2 == 0 ? 10 : 100_000);
+            await SendAsync(identity, i % 2 == 0 ? 10 : 100_000);
             answered.Release();
         }
     }
@@ -171,7 +171,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private async Task ChangeAsync(Action<MemberFiles> change, SemaphoreSlim answered, Task load)
     {
         change(_owner);
-        change(_asker);
+        change(_caller);
         _time.Advance(2 * Look);
         while (answered.Wait(0, Token))
         {

@@ -11,17 +11,17 @@ namespace Pinyon.Peering.Tests.Python;
 public sealed class GrpcioClientTests
 {
     [Fact]
-    public async Task GrpcioClient_EveryKindOfCall_EndsAsItShould()
+    public async Task GrpcioClient_EveryKindOfCall_HasTheExpectedResult()
     {
         var handler = new RecordingPeerHandler();
         await using GrpcHost host = await GrpcHost.StartAsync(handler);
         PeerRequest set = PeerRequests.Set("key"u8, new byte[200_000]);
         set = set with { Items = [set.Items[0], new PeerItem("other")] };
-        byte[] request = Misbehaviour.Announced(Bytes.Of(set, RequestCodec.Write));
+        byte[] request = MisbehavingServers.WithLengthPrefix(Bytes.Of(set, RequestCodec.Write));
         var waiting = new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[200_000])]);
-        ulong ticket = host.Parked.Add(waiting, connectionKey: this);
+        ulong replyId = host.DeferredReplies.Add(waiting, connectionKey: this);
         using var client = PythonProcess.Start(
-            "bulk_client.py", $"{host.Address.Port}", PythonProcess.InOutput("Protos"), $"{ticket}");
+            "bulk_client.py", $"{host.Address.Port}", PythonProcess.InOutput("Protos"), $"{replyId}");
         await client.WriteLineAsync(Convert.ToHexString(request));
 
         IReadOnlyDictionary<string, JsonElement> cases =

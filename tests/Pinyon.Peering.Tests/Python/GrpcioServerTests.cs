@@ -11,7 +11,7 @@ namespace Pinyon.Peering.Tests.Python;
 [Trait("Tier", "integration")]
 public sealed class GrpcioServerTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private PythonProcess _server = null!;
     private BulkClient _client = null!;
@@ -21,7 +21,7 @@ public sealed class GrpcioServerTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = PythonProcess.Start(
-            "bulk_server.py", PythonProcess.InOutput("Protos"), Convert.ToHexString(Misbehaviour.Reply));
+            "bulk_server.py", PythonProcess.InOutput("Protos"), Convert.ToHexString(MisbehavingServers.Reply));
         int port = int.Parse(await _server.ReadLineAsync(Token), CultureInfo.InvariantCulture);
         _client = new BulkClient(
             new Member("node2", $"127.0.0.1:{port}"), new PeeringOptions(), MessageBudgets.Unbounded);
@@ -38,36 +38,36 @@ public sealed class GrpcioServerTests : IAsyncLifetime
     [InlineData(1)]
     [InlineData(65_500)]
     [InlineData(3_000_000)]
-    public async Task Ask_RequestOfAnySize_IsAnswered(int length)
+    public async Task Send_RequestOfAnySize_IsAnswered(int length)
     {
-        PeerReply reply = await _client.CallAsync(PeerRequests.Set("k"u8, new byte[length]), Long, Token);
+        PeerReply reply = await _client.CallAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token);
 
         reply.Results.Single().Status.ShouldBe(PeerStatus.NotFound);
     }
 
     [Fact]
-    public async Task Ask_Refused_IsBrokenWithItsWords()
+    public async Task Send_Refused_IsInvalidMessageWithTheServersText()
     {
-        PeerException fault = await FailAsync("refuse"u8.ToArray(), Long);
+        PeerException fault = await FailAsync("refuse"u8.ToArray(), LongTimeout);
 
         fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldContain("kein Schlüssel, 100%");
     }
 
     [Fact]
-    public async Task Ask_NoAnswerInTime_IsTimedOut() =>
+    public async Task Send_NoReplyInTime_IsTimedOut() =>
         (await FailAsync("wait"u8.ToArray(), TimeSpan.FromSeconds(0.3))).Failure.ShouldBe(PeerFailure.TimedOut);
 
     [Fact]
-    public async Task Ask_ServerIsKilled_IsUnreachableAndOnlyTheNextWasNeverSent()
+    public async Task Send_ServerIsKilled_IsUnreachableAndOnlyTheNextWasNeverSent()
     {
-        Task<PeerException> failing = FailAsync("wait"u8.ToArray(), Long);
+        Task<PeerException> failing = FailAsync("wait"u8.ToArray(), LongTimeout);
         (await _server.ReadLineAsync(Token)).ShouldBe("waiting");
 
         _server.Kill();
 
         PeerException fault = await failing;
-        PeerException next = await FailAsync([], Long);
+        PeerException next = await FailAsync([], LongTimeout);
         (fault.Failure, fault.WasNeverSent).ShouldBe((PeerFailure.Unreachable, false));
         (next.Failure, next.WasNeverSent).ShouldBe((PeerFailure.Unreachable, true));
     }

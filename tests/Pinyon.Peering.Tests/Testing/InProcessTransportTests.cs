@@ -22,11 +22,11 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_Handler_GetsACopyAndAnswers()
+    public async Task Send_Handler_GetsACopyAndAnswers()
     {
         byte[] key = "k"u8.ToArray();
 
-        PeerReply reply = await AskAsync(PeerRequests.Get(key));
+        PeerReply reply = await SendAsync(PeerRequests.Get(key));
         key[0] = 0;
 
         reply.Results.Single().Value.ToArray().ShouldBe("k"u8.ToArray());
@@ -37,7 +37,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_Refused_IsUnreachableAndCounted()
+    public async Task Send_Refused_IsUnreachableAndCounted()
     {
         _transport.SetLink(Node, InProcessLinkState.Refused);
 
@@ -48,21 +48,21 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_NobodyAtTheAddress_IsUnreachable()
+    public async Task Send_NobodyAtTheAddress_IsUnreachable()
     {
-        IPeer stranger = _transport.Connect(new Member("node9", "127.0.0.1:9"));
+        IPeer unknown = _transport.Connect(new Member("node9", "127.0.0.1:9"));
 
         var fault = await Should.ThrowAsync<PeerException>(
-            async () => await stranger.SendAsync(PeerRequests.Get("k"u8), TimeSpan.FromSeconds(1), default));
+            async () => await unknown.SendAsync(PeerRequests.Get("k"u8), TimeSpan.FromSeconds(1), default));
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
     }
 
     [Fact]
-    public async Task Ask_Silent_TimesOutWhenTheClockSaysSo()
+    public async Task Send_Silent_TimesOutInVirtualTime()
     {
         _transport.SetLink(Node, InProcessLinkState.Silent);
-        Task<PeerReply> asking = AskAsync(PeerRequests.Get("k"u8));
+        Task<PeerReply> asking = SendAsync(PeerRequests.Get("k"u8));
 
         _time.Advance(TimeSpan.FromMilliseconds(999));
         asking.IsCompleted.ShouldBeFalse();
@@ -72,11 +72,11 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_CallerLeaves_IsCancelledAndNoFailure()
+    public async Task Send_CallerCancels_IsCancelledAndNoFailure()
     {
         _transport.SetLink(Node, InProcessLinkState.Silent);
         using var leaving = new CancellationTokenSource();
-        Task<PeerReply> asking = AskAsync(PeerRequests.Get("k"u8), leaving.Token);
+        Task<PeerReply> asking = SendAsync(PeerRequests.Get("k"u8), leaving.Token);
 
         await leaving.CancelAsync();
 
@@ -84,16 +84,16 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_EmptyKey_IsRefusedByTheCodec()
+    public async Task Send_EmptyKey_IsRefusedByTheCodec()
     {
-        var fault = await Should.ThrowAsync<PeerException>(AskAsync(PeerRequests.Get(""u8)));
+        var fault = await Should.ThrowAsync<PeerException>(SendAsync(PeerRequests.Get(""u8)));
 
         fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         _handler.Requests.ShouldBeEmpty();
     }
 
     [Fact]
-    public async Task Ask_TooLargeForTheWire_IsTooLarge()
+    public async Task Send_TooLargeForTheWire_IsTooLarge()
     {
         var small = new InProcessTransport(_time) { MaxMessageBytes = 100 };
         small.Listen(Node, _handler);
@@ -105,7 +105,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_HandlerThrowsOrMiscounts_IsBroken()
+    public async Task Send_HandlerThrowsOrMiscounts_IsInvalidMessage()
     {
         _handler.Answer = _ => throw new InvalidOperationException("bug");
         (await FailAsync()).Failure.ShouldBe(PeerFailure.InvalidMessage);
@@ -116,7 +116,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Ask_Hook_RunsBeforeTheHandler()
+    public async Task Send_Hook_RunsBeforeTheHandler()
     {
         int seen = -1;
         _transport.BeforeDelivery = (_, _) =>
@@ -125,16 +125,16 @@ public sealed class InProcessTransportTests
             return ValueTask.CompletedTask;
         };
 
-        await AskAsync(PeerRequests.Get("k"u8));
+        await SendAsync(PeerRequests.Get("k"u8));
 
         seen.ShouldBe(0);
         _handler.Requests.Count.ShouldBe(1);
     }
 
-    private Task<PeerReply> AskAsync(PeerRequest request, CancellationToken? cancellationToken = null) => _peer
+    private Task<PeerReply> SendAsync(PeerRequest request, CancellationToken? cancellationToken = null) => _peer
         .SendAsync(request, TimeSpan.FromSeconds(1), cancellationToken ?? TestContext.Current.CancellationToken)
         .AsTask();
 
     private async Task<PeerException> FailAsync() =>
-        await Should.ThrowAsync<PeerException>(AskAsync(PeerRequests.Get("k"u8)));
+        await Should.ThrowAsync<PeerException>(SendAsync(PeerRequests.Get("k"u8)));
 }

@@ -12,11 +12,11 @@ public sealed class TokenListTests
     [InlineData($"a read,write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
     [InlineData($"# ours\r\n\r\n\ta  admin  {Hash}  # until May\r\n", ClientPermissions.Admin)]
     [InlineData($"old read {Hash}\nnew write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
-    public void RightsOf_TokenOfTheFile_AreThoseOfItsLines(string file, object rights)
+    public void GetPermissions_TokenOfTheFile_AreThoseOfItsLines(string file, object permissions)
     {
         TokenList list = Parse(file);
 
-        list.GetPermissions("secret").ShouldBe((ClientPermissions)rights);
+        list.GetPermissions("secret").ShouldBe((ClientPermissions)permissions);
         list.GetPermissions("Secret").ShouldBeNull();
         list.GetPermissions("").ShouldBeNull();
         list.GetPermissions(new string('a', 1 << 20)).ShouldBeNull();

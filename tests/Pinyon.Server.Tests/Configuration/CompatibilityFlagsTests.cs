@@ -4,7 +4,7 @@ namespace Pinyon.Server.Tests.Configuration;
 
 public sealed class CompatibilityFlagsTests : IDisposable
 {
-    private readonly Scene _scene = new();
+    private readonly TestMachine _scene = new();
 
     public void Dispose() => _scene.Dispose();
 
@@ -45,7 +45,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("--api-port 8080", "--http (default) and --api-port both use port 8080;")]
     [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
     [InlineData("--basepath /", "--basepath takes a path of letters")]
-    public void Flags_ThatCannotWork_AreOneSentence(string flags, string fault) =>
+    public void Flags_ThatCannotWork_AreOneErrorMessage(string flags, string fault) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem()
             .ShouldStartWith(fault);
 
@@ -67,7 +67,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
     }
 
     [Fact]
-    public void Address_BeyondLoopbackWithASecret_IsNotOpenToStrangers() =>
+    public void Address_BeyondLoopbackWithASecret_IsNotOpenToUnauthenticatedPeers() =>
         _scene.WithFile("secret", new string('a', 64)).OptionsOf("-ip=10.0.0.7", "--peer-secret-file", "secret")
             .Node.InsecurePeers.ShouldBeFalse();
 

@@ -18,7 +18,7 @@ public sealed class ContainerSettingsTests
     [InlineData("--peer-listen 1", "127.0.0.1:1")]
     public void Advertise_MachineWithOneAddress_IsThatUnlessAnotherIsGiven(string flags, string expected)
     {
-        using var scene = new Scene { Addresses = ["127.0.0.1", "::1", "fe80::5", "fd00::5", "10.0.0.5"] };
+        using var scene = new TestMachine { Addresses = ["127.0.0.1", "::1", "fe80::5", "fd00::5", "10.0.0.5"] };
 
         PinyonOptions node = scene.OptionsOf([.. flags.Split(' '), "--insecure-peers"]).Node;
 
@@ -27,15 +27,15 @@ public sealed class ContainerSettingsTests
 
     [Fact]
     public void Advertise_MachineWithTwoAddresses_IsNotGuessed() =>
-        new Scene { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
+        new TestMachine { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
             .ShouldHaveSingleItem().ShouldContain("; set --advertise to ");
 
     [Theory]
     [InlineData("--health", "http://127.0.0.1:8000/healthz")]
     [InlineData("--health --http [::]:1 --http-cert node.pem", "https://[::1]:1/healthz")]
-    public void Health_WhileTheNodeHasItsPorts_AsksWhereItListens(string flags, string expected)
+    public void Health_WhileTheNodeHasItsPorts_ProbesTheListenAddress(string flags, string expected)
     {
-        using Scene scene = new Scene { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
+        using TestMachine scene = new TestMachine { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
 
         ConfigurationResult result = scene.Read(flags.Split(' '));
 
@@ -47,13 +47,13 @@ public sealed class ContainerSettingsTests
     [InlineData("--generate-secret", "--generate-secret needs --peer-secret-file too.")]
     [InlineData("--generate-secret --peer-secret-file secret", "--generate-secret cannot write the secret: ")]
     public void Flags_ThatCannotWork_AreRefused(string flags, string beginning) =>
-        new Scene().ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
+        new TestMachine().ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
 
     [Fact]
     public async Task Secret_MadeByManyAtOnce_IsTheSameForAllAndPrivate()
     {
         const int Members = 8;
-        using Scene scene = new Scene().WithFile("other", "");
+        using TestMachine scene = new TestMachine().WithFile("other", "");
         using var start = new Barrier(Members);
         string path = Path.Combine(scene.Directory, "secret");
 

@@ -71,9 +71,9 @@ public sealed class ErrorMessageTests
     [InlineData(
         "--drain-timeout 300000000h",
         "--drain-timeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '300000000h'.")]
-    public void Read_OneMistakeOnTheCommandLine_IsOneSentence(string line, string sentence)
+    public void Read_OneMistakeOnTheCommandLine_IsOneErrorMessage(string line, string sentence)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
@@ -92,9 +92,9 @@ public sealed class ErrorMessageTests
         "--groups (group 'a') refresh-after must be greater than zero and less than the time to live, not 2m.")]
     [InlineData("--groups a;load-timeout=36h",
         "--groups (group 'a') load-timeout must be greater than zero and at most 24h, not 36h.")]
-    public void Read_GroupsThatBreakARuleOfTheLibrary_AreOneSentenceAboutFlags(string line, string sentence)
+    public void Read_GroupsThatBreakARuleOfTheLibrary_AreOneErrorMessageAboutFlags(string line, string sentence)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
@@ -147,9 +147,9 @@ public sealed class ErrorMessageTests
     [InlineData(
         "--advertise nowhere",
         "--advertise takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'.")]
-    public void Read_ClusterThatDoesNotFit_IsOneSentence(string line, string sentence)
+    public void Read_ClusterThatDoesNotFit_IsOneErrorMessage(string line, string sentence)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
     }
@@ -168,9 +168,9 @@ public sealed class ErrorMessageTests
     [InlineData("--http-cert a --http-key b",
         "--http-cert cannot be used: {0}a, {0}b: The certificate contents do not contain "
             + "a PEM with a CERTIFICATE label, or the content is malformed.")]
-    public void Read_EmptyFilesOfIdentities_AreOneSentence(string line, string sentence)
+    public void Read_EmptyFilesOfIdentities_AreOneErrorMessage(string line, string sentence)
     {
-        using Scene scene = new Scene().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
+        using TestMachine scene = new TestMachine().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe(
             [string.Format(null, sentence, scene.Directory + Path.DirectorySeparatorChar)]);
@@ -193,15 +193,15 @@ public sealed class ErrorMessageTests
         "--config (environment variable PINYON__CONFIG) names none.json, which does not exist.")]
     public void Read_MistakeInTheEnvironment_NamesTheVariable(string variable, string value, string sentence)
     {
-        using Scene scene = new Scene().WithVariable(variable, value);
+        using TestMachine scene = new TestMachine().WithVariable(variable, value);
 
         scene.ErrorsOf().ShouldBe([sentence]);
     }
 
     [Fact]
-    public void Read_TwoSpellingsInTheEnvironment_AreTold()
+    public void Read_TwoSpellingsInTheEnvironment_AreReported()
     {
-        using Scene scene = new Scene().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
+        using TestMachine scene = new TestMachine().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
 
         scene.ErrorsOf().ShouldBe(
             ["--max-body (environment variable PINYON__MAX_BODY) is given more than once."]);
@@ -233,15 +233,15 @@ public sealed class ErrorMessageTests
         "--members-file (MembersFile in c.json) takes a file name, which cannot contain U+0000.")]
     public void Read_MistakeInTheFile_NamesKeyAndFile(string content, string sentence)
     {
-        using Scene scene = new Scene().WithFile("c.json", content);
+        using TestMachine scene = new TestMachine().WithFile("c.json", content);
 
         scene.ErrorsOf("--config", "c.json").ShouldBe([sentence]);
     }
 
     [Fact]
-    public void Read_FileThatIsAList_IsToldWithTheReason()
+    public void Read_FileThatIsAList_IsReportedWithTheReason()
     {
-        using Scene scene = new Scene().WithFile("c.json", "[1]");
+        using TestMachine scene = new TestMachine().WithFile("c.json", "[1]");
 
         scene.ErrorsOf("--config", "c.json").ShouldHaveSingleItem()
             .ShouldStartWith("--config names c.json, which is not a JSON object of settings.");
@@ -250,7 +250,7 @@ public sealed class ErrorMessageTests
     [Fact]
     public void Read_DirectoryAsFile_CannotBeRead()
     {
-        using Scene scene = new Scene().WithFile("c.json", "{}");
+        using TestMachine scene = new TestMachine().WithFile("c.json", "{}");
 
         scene.ErrorsOf("--config", ".").ShouldHaveSingleItem()
             .ShouldStartWith("--config names ., which cannot be read: ");
@@ -261,9 +261,9 @@ public sealed class ErrorMessageTests
     [InlineData("--members-file")]
     public async Task Read_PipeAsFile_CannotBeRead(string flag)
     {
-        using Scene scene = new Scene().WithFile("c.json", "{}");
+        using TestMachine scene = new TestMachine().WithFile("c.json", "{}");
         string path = Path.Combine(scene.Directory, "pipe");
-        await OddFiles.MakePipeAsync(path);
+        await SpecialFiles.MakePipeAsync(path);
 
         string[] faults = await Task.Run(() => scene.ErrorsOf(flag, path), TestContext.Current.CancellationToken)
             .WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
@@ -272,9 +272,9 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_BrokenAppsettings_IsTold()
+    public void Read_BrokenAppsettings_IsReported()
     {
-        using Scene scene = new Scene().WithFile("appsettings.json", "{");
+        using TestMachine scene = new TestMachine().WithFile("appsettings.json", "{");
 
         scene.ErrorsOf().ShouldBe(["The file appsettings.json is not valid JSON: the error is in line 1."]);
     }
@@ -282,16 +282,16 @@ public sealed class ErrorMessageTests
     [Fact]
     public void Read_HostNameThatIsNoMemberName_SaysWhereItIsFrom()
     {
-        using var scene = new Scene { HostName = "host seven" };
+        using var scene = new TestMachine { HostName = "host seven" };
 
         scene.ErrorsOf().ShouldBe(
             [$"--name (the machine's host name) takes {StaticList.NameForm}, not 'host seven'."]);
     }
 
     [Fact]
-    public void Read_BothPortsTaken_TellsBoth()
+    public void Read_BothPortsTaken_ReportsBoth()
     {
-        using var scene = new Scene { Probe = address => $"cannot listen at {address}: the port is in use" };
+        using var scene = new TestMachine { Probe = address => $"cannot listen at {address}: the port is in use" };
 
         scene.ErrorsOf("--peer-listen", "7947").ShouldBe(
         [
@@ -303,7 +303,7 @@ public sealed class ErrorMessageTests
     [Fact]
     public void Read_FlagWithoutValue_DoesNotFallBackToWeakerSources()
     {
-        using var scene = new Scene { Probe = address => $"cannot listen at {address}" };
+        using var scene = new TestMachine { Probe = address => $"cannot listen at {address}" };
         scene.WithVariable("PINYON__PEER_ENDPOINT", "nonsense");
 
         scene.ErrorsOf("--peer-listen", "--http").ShouldBe(
@@ -311,9 +311,9 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_ManyMistakesEverywhere_TellsAllFromTheLineToTheFilesToTheValues()
+    public void Read_ManyMistakesEverywhere_ReportsCommandLineThenFileThenValueErrors()
     {
-        using Scene scene = new Scene()
+        using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"Pinyon": {"Drain": "5s"}}""")
             .WithVariable("PINYON__LOG_LEVEL", "loud")
             .WithVariable("PINYON__PEERS", "1");

@@ -8,15 +8,15 @@ public sealed class HelpTextTests
     private static readonly string[] Lines = HelpText.GetFullHelp().Split('\n');
 
     /// <summary>The help text, joined into one line.</summary>
-    private static readonly string Words =
+    private static readonly string UnwrappedText =
         string.Join(' ', HelpText.GetFullHelp().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
 
     [Fact]
-    public void Help_EverySetting_IsToldWithMeaningDefaultAndVariable()
+    public void Help_EverySetting_IsReportedWithMeaningDefaultAndVariable()
     {
         foreach (Setting setting in Settings.All)
         {
-            Words.ShouldContain(
+            UnwrappedText.ShouldContain(
                 $" {setting.Usage} {setting.Description} {setting.Variable}; default: {setting.DefaultText} ");
         }
     }
@@ -24,7 +24,7 @@ public sealed class HelpTextTests
     [Fact]
     public void Help_EveryGroupOption_IsExplained() =>
         GroupOptionTable.All.ShouldAllBe(option =>
-            Words.Contains($" ;{GroupList.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
+            UnwrappedText.Contains($" ;{GroupList.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
 
     [Fact]
     public void ShortHelp_FitsOneScreenAndPointsToTheRest()
@@ -34,7 +34,7 @@ public sealed class HelpTextTests
         lines.Length.ShouldBeLessThanOrEqualTo(24);
         lines.ShouldAllBe(line => line.Length <= 80);
         lines.ShouldContain(line => line.StartsWith("  --help-all "));
-        new Scene().Read("--help-all").Text.ShouldBe(HelpText.GetFullHelp());
+        new TestMachine().Read("--help-all").Text.ShouldBe(HelpText.GetFullHelp());
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class HelpTextTests
     [InlineData("--name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946")]
     public void Help_Examples_AreThereAndStart(string example)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
         string told = HelpText.GetShortHelp();
 
         told.ShouldContain($"pinyon-server {example}\n");

@@ -7,7 +7,7 @@ public sealed class OtlpOptionsTests
     [Fact]
     public void Collector_WithoutAFlag_IsThatOfTheStandardVariables()
     {
-        using Scene scene = new Scene().WithVariable("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc");
+        using TestMachine scene = new TestMachine().WithVariable("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc");
         scene.OptionsOf().Otlp.ShouldBeNull();
 
         scene.WithVariable("OTEL_EXPORTER_OTLP_ENDPOINT", "http://a:4317");
@@ -19,7 +19,7 @@ public sealed class OtlpOptionsTests
 
     [Fact]
     public void Settings_ThatAreWrong_AreAllNamed() =>
-        new Scene().ErrorsOf("--otlp", "a:4318", "--otlp-protocol", "udp", "--trace-sample-ratio", "2").ShouldBe(
+        new TestMachine().ErrorsOf("--otlp", "a:4318", "--otlp-protocol", "udp", "--trace-sample-ratio", "2").ShouldBe(
         [
             "--otlp takes an address such as http://collector:4318, not 'a:4318'.",
             "--otlp-protocol takes one of http/protobuf, grpc, not 'udp'.",

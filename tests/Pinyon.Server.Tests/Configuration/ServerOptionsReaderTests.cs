@@ -15,7 +15,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_NothingGiven_IsAClusterOfOneWithTheDefaults()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         ServerOptions options = scene.OptionsOf();
 
@@ -36,7 +36,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_EveryFlag_ReachesItsOption()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         ServerOptions options = scene.OptionsOf(
             "--name", "n2", "--http", "0.0.0.0:9528", "--peer-listen=[::]:7947", "--insecure-peers",
@@ -65,7 +65,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("--peer-listen 1", "127.0.0.1:1")]
     public void Read_Advertise_IsGivenOrListedOrWhereItListens(string line, string advertise)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         ServerOptions options = scene.OptionsOf([.. line.Split(' '), "--insecure-peers"]);
 
@@ -75,7 +75,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_Join_IsThereUnlessThereIsAList()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.OptionsOf("--join", "localhost:1, [::1]:2").Node.Seeds
             .ShouldBe([new HostPort("localhost", 1), new HostPort("::1", 2)]);
@@ -89,7 +89,7 @@ public sealed class ServerOptionsReaderTests
         using var authority = new TestAuthority();
         using X509Certificate2 own = authority.Issue("host7");
         using ECDsa key = own.GetECDsaPrivateKey()!;
-        using Scene scene = new Scene()
+        using TestMachine scene = new TestMachine()
             .WithFile("secret", new string('0', 32)).WithFile("a", own.ExportCertificatePem())
             .WithFile("b", key.ExportPkcs8PrivateKeyPem()).WithFile("c", authority.Pem);
         string directory = scene.Directory + Path.DirectorySeparatorChar;
@@ -109,7 +109,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_MembersFile_NamesTheMembersAndTheFileToFollow()
     {
-        using Scene scene = new Scene().WithFile("members", "# two\nn1=a:1\nn2=b:2\n");
+        using TestMachine scene = new TestMachine().WithFile("members", "# two\nn1=a:1\nn2=b:2\n");
 
         ServerOptions options = scene.OptionsOf("--name", "n2", "--members-file", "members");
 
@@ -120,9 +120,9 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_MembersFileThatCannotBeUsed_IsToldWithEverythingElse()
+    public void Read_MembersFileThatCannotBeUsed_IsReportedWithEverythingElse()
     {
-        using Scene scene = new Scene().WithFile("members", "n1=a:1,n1=b:2,x").WithFile("others", "n1=a:1\n");
+        using TestMachine scene = new TestMachine().WithFile("members", "n1=a:1,n1=b:2,x").WithFile("others", "n1=a:1\n");
         string file = Path.Combine(Path.GetDirectoryName(scene.OptionsOf("--name", "n1", "--members-file", "others")
             .MembersFile)!, "members");
 
@@ -142,7 +142,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_FewOpenFilesAllowed_LowersTheDefaultAndRefusesMore()
     {
-        using var scene = new Scene { MaxDescriptors = 1_024 };
+        using var scene = new TestMachine { MaxDescriptors = 1_024 };
 
         ServerOptions options = scene.OptionsOf();
         int fitting = options.MaxConnections;
@@ -159,9 +159,9 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_FewerOpenFilesThanTheNodeNeeds_IsAFault()
+    public void Read_FewerOpenFilesThanTheNodeNeeds_IsAnError()
     {
-        using var scene = new Scene { MaxDescriptors = 256 };
+        using var scene = new TestMachine { MaxDescriptors = 256 };
 
         scene.ErrorsOf().ShouldHaveSingleItem().ShouldStartWith(
             "No file descriptors are left for clients: the limit of open files (ulimit -n) is 256; raise it to ");
@@ -170,7 +170,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_AllSourcesGiveIt_TheStrongestWins()
     {
-        using Scene scene = new Scene()
+        using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"Pinyon": {"MaxConnections": 1}, "Logging": {"Console": "not ours"}}""");
         scene.OptionsOf().MaxConnections.ShouldBe(1);
 
@@ -186,7 +186,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_DifferentSources_AddUp()
     {
-        using Scene scene = new Scene()
+        using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"pinyon": {"memoryBytes": "32MB"}}""")
             .WithFile("cache.json", """{"DrainTimeout": "1s"}""")
             .WithVariable("PINYON__CONFIG", "cache.json")
@@ -206,7 +206,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_ListInAFile_IsTheSameAsCommas()
     {
-        using Scene scene = new Scene()
+        using TestMachine scene = new TestMachine()
             .WithFile("cache.json", """{"Name": "n1", "Members": ["n1=a:1", "n2=b:2"], "MemoryBytes": null}""");
 
         scene.OptionsOf("--config", "cache.json").Node.Members
@@ -220,7 +220,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("\"\"")]
     public void Read_NothingInAFile_IsTheSameAsNoKey(string nothing)
     {
-        using Scene scene = new Scene().WithFile(
+        using TestMachine scene = new TestMachine().WithFile(
             "cache.json", $$"""{"Groups": {{nothing}}, "Members": {{nothing}}, "MemoryBytes": {{nothing}}}""");
 
         scene.OptionsOf("--config", "cache.json").Groups.ShouldBeEmpty();
@@ -229,7 +229,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_WrongValueHiddenByAStrongerSource_DoesNotMatter()
     {
-        using Scene scene = new Scene().WithVariable("PINYON__MEMORY_BYTES", "lots");
+        using TestMachine scene = new TestMachine().WithVariable("PINYON__MEMORY_BYTES", "lots");
 
         scene.OptionsOf("--memory", "16MB").Node.MemoryBytes.ShouldBe(16 << 20);
     }
@@ -241,7 +241,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("--help --memory nonsense --version")]
     public void Read_Help_WinsOverEverything(string line)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         ConfigurationResult result = scene.Read(line.Split(' '));
 
@@ -256,9 +256,9 @@ public sealed class ServerOptionsReaderTests
     [InlineData("shop:")]
     [InlineData("shop:read,all")]
     [InlineData("my shop:read")]
-    public void Read_NewTokenWithoutNameOrRights_IsRefused(string wanted)
+    public void Read_NewTokenWithoutNameOrPermissions_IsRefused(string wanted)
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.ErrorsOf("--new-token", wanted).ShouldHaveSingleItem()
             .ShouldStartWith(
@@ -268,7 +268,7 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_NewToken_KeepsTheTokenOutOfTheLineForTheFile()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         ConfigurationResult result = scene.Read("--new-token", "shop:read,write");
 
@@ -279,9 +279,9 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_Version_IsToldAlone()
+    public void Read_Version_IsPrintedAlone()
     {
-        using var scene = new Scene();
+        using var scene = new TestMachine();
 
         scene.Read("--version").Text.ShouldBe("pinyon-server 0.1.0\n");
     }

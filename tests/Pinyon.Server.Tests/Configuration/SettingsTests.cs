@@ -42,11 +42,11 @@ public sealed class SettingsTests
     [InlineData("--max-in-flight 71MB", "must be 72MB or more, not 71MB")]
     [InlineData("--request-timeout 9ms", "must be from 10ms to 30s, not 9ms")]
     [InlineData("--drain-timeout 2h", "must be from 0s to 1h, not 2h")]
-    public void Parse_OutsideTheBounds_IsTold(string given, string problem)
+    public void Parse_OutsideTheBounds_IsReported(string given, string problem)
     {
         string[] words = given.Split(' ');
 
-        new Scene().ErrorsOf(words).ShouldBe([$"{words[0]} {problem}."]);
+        new TestMachine().ErrorsOf(words).ShouldBe([$"{words[0]} {problem}."]);
     }
 
     [Theory]
@@ -60,5 +60,5 @@ public sealed class SettingsTests
     [InlineData("--memory 4GB")]
     [InlineData("--memory 4GB --max-in-flight 128MB")]
     [InlineData("--memory 3GB --max-in-flight 1GB")]
-    public void Parse_OnTheBounds_IsTaken(string given) => new Scene().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
+    public void Parse_OnTheBounds_IsAccepted(string given) => new TestMachine().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
 }

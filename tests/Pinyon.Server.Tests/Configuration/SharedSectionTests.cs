@@ -62,25 +62,25 @@ public sealed class SharedSectionTests
     [Fact]
     public void Variables_OfNestedKeysAndArrayItems_AreBoundByTheServer()
     {
-        using Scene scene = new Scene().WithVariable("Pinyon__Seeds__0", "localhost:1")
+        using TestMachine scene = new TestMachine().WithVariable("Pinyon__Seeds__0", "localhost:1")
             .WithVariable("PINYON__SEEDS__1", "localhost:2");
 
         scene.OptionsOf().Node.Seeds.Select(seed => seed.Port).ShouldBe([1, 2], ignoreOrder: true);
-        new Scene().WithVariable("PINYON__ETCD__ENDPOINTS", "a:1").OptionsOf().Node.UsesEtcd.ShouldBeTrue();
+        new TestMachine().WithVariable("PINYON__ETCD__ENDPOINTS", "a:1").OptionsOf().Node.UsesEtcd.ShouldBeTrue();
     }
 
     [Theory]
     [InlineData("PINYON__JOIN", "is not a setting; did you mean PINYON__SEEDS (--join)?")]
     [InlineData("PINYON__ETCD", "takes nested keys, not a single value; the keys are Endpoints, ")]
     public void Variable_NamedAfterAFlag_PointsToTheKey(string variable, string error) =>
-        new Scene().WithVariable(variable, "a:1").ErrorsOf().ShouldHaveSingleItem()
+        new TestMachine().WithVariable(variable, "a:1").ErrorsOf().ShouldHaveSingleItem()
             .ShouldStartWith($"The environment variable {variable} {error}");
 
     private static PinyonOptions Read(bool inServer, params (string Name, string Value)[] variables)
     {
         if (inServer)
         {
-            using Scene scene = new Scene().WithFile("appsettings.json", Json);
+            using TestMachine scene = new TestMachine().WithFile("appsettings.json", Json);
             foreach ((string name, string value) in variables) scene.WithVariable(name, value);
             return scene.OptionsOf().Node;
         }

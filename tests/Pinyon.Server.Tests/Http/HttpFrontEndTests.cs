@@ -24,10 +24,10 @@ public sealed class HttpFrontEndTests : IDisposable
         new HttpRoute("healthz", Echo("health")) { IsReadOnly = true },
         new HttpRoute("explainz/", Echo("explain")) { IsReadOnly = true },
         new HttpRoute("sdcs/", Echo("keys")),
-        new HttpRoute("broken", _ => throw _fault!),
+        new HttpRoute("broken", _ => throw _exception!),
         new HttpRoute("", Echo("keys")));
 
-    private Exception? _fault;
+    private Exception? _exception;
 
     public static TheoryData<CacheFailure> Failures => [.. Enum.GetValues<CacheFailure>()];
 
@@ -47,7 +47,7 @@ public sealed class HttpFrontEndTests : IDisposable
     [InlineData("GET", "/sdcs", "keys:sdcs")]
     [InlineData("POST", "/", "keys:")]
     [InlineData("GET", "http://host/healthz", "health:")]
-    public async Task Target_AsItWasSent_IsAnsweredByItsDialect(string method, string target, string answer) =>
+    public async Task Target_AsItWasSent_IsAnsweredByItsApi(string method, string target, string answer) =>
         (await AnswerAsync(method, target)).ShouldBe((StatusCodes.Status200OK, answer));
 
     [Theory]
@@ -63,7 +63,7 @@ public sealed class HttpFrontEndTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Failures))]
-    public async Task Failure_OfEachKind_IsToldWithoutWhatItsExceptionSays(CacheFailure failure)
+    public async Task Failure_OfEachKind_IsReportedWithoutTheExceptionMessage(CacheFailure failure)
     {
         var error = new CacheException(failure, $"{Secret} is down", new IOException(Secret));
 
@@ -72,7 +72,7 @@ public sealed class HttpFrontEndTests : IDisposable
     }
 
     [Fact]
-    public async Task Exception_OfAnotherKind_IsToldWithoutWhatItSays()
+    public async Task Exception_OfAnotherKind_IsReportedWithoutItsMessage()
     {
         await ShouldHideAsync(new IOException(Secret));
         await ShouldHideAsync(new InvalidOperationException(Secret));
@@ -81,7 +81,7 @@ public sealed class HttpFrontEndTests : IDisposable
     private async Task ShouldHideAsync(Exception fault)
     {
         _log.Lines.Clear();
-        _fault = fault;
+        _exception = fault;
         (int status, string text) = await AnswerAsync("POST", "/broken");
 
         status.ShouldBeGreaterThan(400);

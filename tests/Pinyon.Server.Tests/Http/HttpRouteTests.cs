@@ -6,7 +6,7 @@ namespace Pinyon.Server.Tests.Http;
 public sealed class HttpRouteTests
 {
     [Fact]
-    public void Needs_OfADialectThatSaysNothing_AreTheRightsToReadAndToWrite()
+    public void GetRequiredPermission_ByDefault_IsReadOrWrite()
     {
         var route = new HttpRoute("new/", _ => Task.CompletedTask);
 

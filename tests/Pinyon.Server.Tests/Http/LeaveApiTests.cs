@@ -34,7 +34,7 @@ public sealed class LeaveApiTests : IHostApplicationLifetime, IDisposable
     [InlineData("POST", "10.0.0.7", null, 403)]
     [InlineData("POST", "127.0.0.1", "http://pinyon.example", 403)]
     [InlineData("GET", "127.0.0.1", null, 405)]
-    public async Task Request_FromAClient_IsAnsweredAndEndsTheNodeIfItMay(
+    public async Task Request_FromAClient_StopsTheNodeIfAllowed(
         string method, string client, string? page, int status)
     {
         var context = new DefaultHttpContext();

@@ -25,7 +25,7 @@ public sealed class FileLoaderTests : IDisposable
     [Theory]
     [InlineData("sub/a b.txt", "text")]
     [InlineData("empty", "")]
-    public async Task Load_File_BringsItsBytes(string key, string content)
+    public async Task Load_File_ReturnsItsBytes(string key, string content)
     {
         LoadResult result = await LoadAsync(key);
 
@@ -52,8 +52,8 @@ public sealed class FileLoaderTests : IDisposable
     public async Task Load_PipeSocketOrDevice_IsNotFoundAndNotOpened()
     {
         string docs = Path.Combine(_root, "docs");
-        await OddFiles.MakePipeAsync(Path.Combine(docs, "pipe"));
-        using Socket socket = OddFiles.MakeSocket(Path.Combine(docs, "socket"));
+        await SpecialFiles.MakePipeAsync(Path.Combine(docs, "pipe"));
+        using Socket socket = SpecialFiles.MakeSocket(Path.Combine(docs, "socket"));
 
         foreach (string key in (string[])["pipe", "socket"])
         {
@@ -82,7 +82,7 @@ public sealed class FileLoaderTests : IDisposable
         (await LoadAsync(new CacheKey(new byte[] { 0xFF, 0x00 }))).Status.ShouldBe(LoadStatus.NotFound);
 
     [Fact]
-    public async Task Load_TooLarge_FailsAndSaysSo()
+    public async Task Load_TooLarge_FailsWithTheReason()
     {
         LoadResult result = await LoadAsync("large");
 

@@ -19,7 +19,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 3, 1, 12, 0, 0, TimeSpan.Zero));
 
     private WebApplication _origin = null!;
-    private Func<HttpContext, Task> _answer = _ => Task.CompletedTask;
+    private Func<HttpContext, Task> _respond = _ => Task.CompletedTask;
     private string _asked = "";
 
     public async ValueTask InitializeAsync()
@@ -30,7 +30,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
         _origin.Run(context =>
         {
             _asked = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
-            return _answer(context);
+            return _respond(context);
         });
         await _origin.StartAsync(TestContext.Current.CancellationToken);
     }
@@ -38,9 +38,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _origin.DisposeAsync();
 
     [Fact]
-    public async Task Load_Found_BringsTheBody()
+    public async Task Load_Found_ReturnsTheBody()
     {
-        _answer = context => context.Response.WriteAsync("value", context.RequestAborted);
+        _respond = context => context.Response.WriteAsync("value", context.RequestAborted);
 
         LoadResult result = await LoadAsync("a/b c");
 
@@ -61,9 +61,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("no-cache", null, 0)]
     [InlineData("max-age=0", null, 0)]
     [InlineData("max-age=60", "60", 0)]
-    public async Task Load_CacheControl_SaysHowLongItIsKept(string control, string? age, int? seconds)
+    public async Task Load_CacheControl_SetsTheTimeToLive(string control, string? age, int? seconds)
     {
-        _answer = context =>
+        _respond = context =>
         {
             context.Response.Headers.CacheControl = control;
             context.Response.Headers.Age = age;
@@ -110,9 +110,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("Expires: -1", 0)]
     [InlineData("Vary: *", 0)]
     [InlineData("X: y", null)]
-    public async Task Load_AnyHeaders_AreKeptAsRfc9111Says(string headers, int? seconds)
+    public async Task Load_AnyHeaders_AreCachedAsRfc9111Specifies(string headers, int? seconds)
     {
-        _answer = context =>
+        _respond = context =>
         {
             context.Response.Headers.Date = Now;
             foreach (IGrouping<string, string[]> header in headers.Split('\n').Select(line => line.Split(": ", 2))
@@ -135,7 +135,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData(410)]
     public async Task Load_Missing_IsNotFoundForItsMaxAge(int status)
     {
-        _answer = context =>
+        _respond = context =>
         {
             context.Response.StatusCode = status;
             context.Response.Headers.CacheControl = "max-age=7";
@@ -155,7 +155,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData(401, "The origin responded with 401 Unauthorized.")]
     public async Task Load_OtherStatus_FailsWithIt(int status, string message)
     {
-        _answer = context =>
+        _respond = context =>
         {
             context.Response.StatusCode = status;
             return Task.CompletedTask;
@@ -170,9 +170,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Load_BodyTooLarge_FailsWhetherItsLengthIsToldOrNot(bool isTold)
+    public async Task Load_BodyTooLarge_FailsWithOrWithoutContentLength(bool isTold)
     {
-        _answer = context =>
+        _respond = context =>
         {
             if (isTold) context.Response.ContentLength = MaxBytes + 1;
             return context.Response.WriteAsync(new string('x', MaxBytes + 1), context.RequestAborted);
@@ -185,9 +185,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_BodyWithoutEnd_FailsAtTheLimit()
+    public async Task Load_BodyWithoutLimit_FailsAtTheLimit()
     {
-        _answer = async context =>
+        _respond = async context =>
         {
             while (!context.RequestAborted.IsCancellationRequested)
             {
@@ -199,9 +199,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_AnswerBreaksOff_Fails()
+    public async Task Load_ResponseIsTruncated_Fails()
     {
-        _answer = async context =>
+        _respond = async context =>
         {
             context.Response.ContentLength = 50;
             await context.Response.WriteAsync("half", context.RequestAborted);
@@ -213,7 +213,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_NobodyThere_Fails()
+    public async Task Load_NothingThere_Fails()
     {
         using var unused = new TcpListener(IPAddress.Loopback, 0);
         unused.Start();
@@ -230,7 +230,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     public async Task Load_Cancelled_Ends()
     {
         using var gone = new CancellationTokenSource();
-        _answer = async context =>
+        _respond = async context =>
         {
             await gone.CancelAsync();
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);

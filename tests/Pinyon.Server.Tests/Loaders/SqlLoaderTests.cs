@@ -17,7 +17,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     private const string ByKey = "SELECT v FROM t WHERE k = @key";
     private const string Endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     public static TheoryData<string> Kinds => ["sqlite", "postgres", "mariadb"];
 
@@ -85,7 +85,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("sqlite", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
     [InlineData("postgres", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
     [InlineData("mariadb", "SELECT seq FROM seq_1_to_9000000000000 WHERE @key <> ''")]
-    public async Task Load_RowsWithoutEnd_FailsAtTheSecond(string kind, string query) =>
+    public async Task Load_RowsWithoutLimit_FailsAtTheSecond(string kind, string query) =>
         (await OnceAsync(kind, query)).ShouldBe("Failed: The query returned more than one row for the key.");
 
     [Theory]
@@ -125,7 +125,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_SqliteComputesWithoutEnd_GivesItsThreadBackWhenCancelled()
+    public async Task Load_SqliteComputesWithoutLimit_GivesItsThreadBackWhenCancelled()
     {
         using SqlLoader loader = await LoaderAsync("sqlite", $"{Endless} SELECT max(i) FROM n, t WHERE k = @key");
         await using SqliteConnection writer = await WriterAsync();
@@ -237,14 +237,14 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         using var call = new CancellationTokenSource();
         Task<LoadResult> load = LoadAsync(loader, "Tom", call.Token);
         await near.GetStream().ReadExactlyAsync(new byte[1], Cancellation);
-        await call.CancelAsync().WaitAsync(Patience, Cancellation);
+        await call.CancelAsync().WaitAsync(WaitTimeout, Cancellation);
 
         await Should.ThrowAsync<OperationCanceledException>(load);
     }
 
     [Theory]
     [MemberData(nameof(Servers))]
-    public async Task Load_NoConnection_SaysWhyWithoutThePassword(string kind)
+    public async Task Load_NoConnection_ReportsWhyWithoutThePassword(string kind)
     {
         const string Begin = "Failed: The database cannot be opened: ";
         const string Lost = $" Password={TestDatabase.Password}";   // without its semicolon
@@ -268,7 +268,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
     private static Task<LoadResult> LoadAsync(SqlLoader loader, CacheKey key, CancellationToken call) =>
         Task.Run(() => loader.LoadAsync(key, new LoadContext("g", isRefresh: false), call).AsTask(), Cancellation)
-            .WaitAsync(Patience, Cancellation);
+            .WaitAsync(WaitTimeout, Cancellation);
 
     private static async Task<string> TextAsync(SqlLoader loader, CacheKey key)
     {

@@ -35,7 +35,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatIsWrong_ReportsEveryFault()
+    public void File_ThatIsWrong_ReportsEveryError()
     {
         Write("a=a.test:7946\na=b.test:7946\nb:c\nd=0.0.0.0:1");
 
@@ -47,7 +47,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatSaysTheSameInOtherWords_ChangesNothing()
+    public void File_ThatIsOnlyReformatted_ChangesNothing()
     {
         FileMembership source = Start(A, B);
         MembershipSnapshot before = source.Current;
@@ -64,7 +64,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     [InlineData("# nobody\n")]
     [InlineData("a=a.test:7946\na=elsewhere:1")]
     [InlineData("a=")]
-    public void File_ThatCannotBeUsed_KeepsTheLastListAndIsToldOnce(string text)
+    public void File_ThatCannotBeUsed_KeepsTheLastListAndIsReportedOnce(string text)
     {
         FileMembership source = Start(A, B);
 
@@ -80,7 +80,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatGoesAndComesBack_IsToldEachTimeThatItGoes()
+    public void File_ThatGoesAndComesBack_IsReportedEachTimeThatItGoes()
     {
         FileMembership source = Start(A, B);
         for (int i = 0; i < 2; i++)
@@ -157,7 +157,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_WhoseLastLineIsCutInItsPort_KeepsTheLastListAndIsTold()
+    public void File_WhoseLastLineIsCutInItsPort_KeepsTheLastListAndIsReported()
     {
         FileMembership source = Start(A, B);
 
@@ -172,11 +172,11 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public async Task File_ThatIsAPipeForAWhile_IsToldAndReadAgainLater()
+    public async Task File_ThatIsAPipeForAWhile_IsReportedAndReadAgainLater()
     {
         FileMembership source = Start(A, B);
         System.IO.File.Delete(File);
-        await OddFiles.MakePipeAsync(File);
+        await SpecialFiles.MakePipeAsync(File);
 
         await Task.Run(() => Pass(Reads), TestContext.Current.CancellationToken)
             .WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);

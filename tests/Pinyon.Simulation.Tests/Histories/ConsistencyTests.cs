@@ -46,7 +46,7 @@ public sealed class ConsistencyTests
         set 2 v9   |--------|
         get 2 v9               |--|
         """)]
-    public void Allows_AGoodHistory_ByEveryRule(string text) => ShouldAllAllow(text);
+    public void Allows_ValidHistory_PassesEveryRule(string text) => ShouldAllAllow(text);
 
     [Theory]
     [InlineData(
@@ -76,7 +76,7 @@ public sealed class ConsistencyTests
         get 7        |--?
         get 7        |--x
         """)]
-    public void Allows_OperationsThatFailed_ToHaveHappenedOrNot(string text) => ShouldAllAllow(text);
+    public void Allows_FailedOperations_MayOrMayNotHaveTakenEffect(string text) => ShouldAllAllow(text);
 
     [Theory]
     [InlineData(
@@ -126,7 +126,7 @@ public sealed class ConsistencyTests
         get 1 v9               |--|
         get 2 v7                     |--|
         """)]
-    public void Allows_AGetOfWhatIsOlderThanAnAcknowledgedWrite_ByNoRule(string text)
+    public void Allows_GetOlderThanAnAcknowledgedWrite_FailsEveryRule(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -160,7 +160,7 @@ public sealed class ConsistencyTests
         get 2                    |--|
         get 1                          |--|
         """)]
-    public void Allows_ValuesThatComeBack_ByTheWeakRuleAlone(string text)
+    public void Allows_ValuesThatReappear_PassOnlyTheWeakRule(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -188,7 +188,7 @@ public sealed class ConsistencyTests
         set 1             |--|
         get nothing            |--|
         """)]
-    public void Allows_AnEntryThatIsMissing_OnlyWhereEntriesMayBeLost(string text)
+    public void Allows_MissingEntry_PassesOnlyLossyRules(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -229,7 +229,7 @@ public sealed class ConsistencyTests
         load 1          |--|
         get 2                |--|
         """)]
-    public void Allows_ALoad_ToBeAsOldAsItsBeginning(bool isGood, string text)
+    public void Allows_Load_TakesEffectAtItsStart(bool isGood, string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 

@@ -30,7 +30,7 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Removals_ThatMayComeUntilDifferentTimes_AreNotInterchangeable()
+    public void Removals_WithDifferentLatestEffectTimes_AreNotInterchangeable()
     {
         Operation slow = Get(null, 11, 50) with { Kind = OperationKind.GetAndRemove };
         Operation fast = Get(null, 12, 13) with { Kind = OperationKind.GetAndRemove };

@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests.Histories;
 internal static class RandomHistory
 {
     /// <summary>The longest time before and after its effect that an operation lasts; effects are 1 apart.</summary>
-    private const double Longest = 5;
+    private const double MaxMargin = 5;
 
     public static IReadOnlyList<Operation> Make(Random random, int count)
     {
@@ -38,7 +38,7 @@ internal static class RandomHistory
                 Start = default,
                 End = default,
             };
-            made.Add((operation, i - (Longest * random.NextDouble()), i + (Longest * random.NextDouble())));
+            made.Add((operation, i - (MaxMargin * random.NextDouble()), i + (MaxMargin * random.NextDouble())));
         }
 
         double[] times = [.. made.SelectMany(one => (double[])[one.Start, one.End]).Order()];
@@ -66,5 +66,5 @@ internal static class RandomHistory
     }
 
     private static Moment At(double[] times, double time) =>
-        new(Array.BinarySearch(times, time), TimeSpan.FromMilliseconds(Longest + time));
+        new(Array.BinarySearch(times, time), TimeSpan.FromMilliseconds(MaxMargin + time));
 }

@@ -7,7 +7,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     private const int Operations = 60;
 
     [Fact]
-    public void Allows_WhatAPerfectRegisterTells()
+    public void Allows_HistoryOfACorrectRegister_Passes()
     {
         foreach (int seed in Seeds.All)
         {
@@ -21,7 +21,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_NotASingleStaleGet()
+    public void Allows_HistoryWithOneStaleGet_Fails()
     {
         foreach (int seed in Seeds.All)
         {
@@ -37,7 +37,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_ByTheWeakRule_WhateverTheStrictOneAllows()
+    public void Allows_HistoryThatPassesTheStrictRule_PassesTheWeakRule()
     {
         foreach (int seed in Seeds.All)
         {
@@ -53,7 +53,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_OfShortHistories_ExactlyThoseThatSomeOrderExplains()
+    public void Allows_ShortHistories_MatchesTheBruteForceSearch()
     {
         const int length = 7;
         int good = 0;
@@ -75,7 +75,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Find_InALongHistory_LeavesTheFewThatShowIt()
+    public void Find_InALongHistory_ReturnsAMinimalCounterexample()
     {
         foreach (int seed in Seeds.All.Take(5))
         {
@@ -83,7 +83,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
             IReadOnlyList<Operation> history =
                 RandomHistory.WithAStaleGet(random, RandomHistory.Make(random, 500)).ShouldNotBeNull();
 
-            IReadOnlyList<Operation> window = OffendingWindow.Find(history, Consistency.Register);
+            IReadOnlyList<Operation> window = CounterexampleFinder.Find(history, Consistency.Register);
 
             Consistency.Register.Allows(window).ShouldBeFalse($"seed {seed}");
             window.Count.ShouldBe(3, $"seed {seed}:\n{TimeDiagram.Draw(window)}");
@@ -91,7 +91,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Find_WhatOnlyTheStrictRuleSees_LeavesTheFewThatShowIt()
+    public void Find_ViolationOfOnlyTheStrictRule_ReturnsAMinimalCounterexample()
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(
             """
@@ -106,13 +106,13 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
             set 4                                |--|
             """);
 
-        IReadOnlyList<Operation> window = OffendingWindow.Find(history, Consistency.Register);
+        IReadOnlyList<Operation> window = CounterexampleFinder.Find(history, Consistency.Register);
 
         window.Select(operation => operation.Client).ShouldBe(["line 2", "line 4", "line 6", "line 7"]);
     }
 
     [Fact]
-    public void Find_AnEntryThatIsMissing_LeavesOutOlderDeletes()
+    public void Find_MissingEntry_OmitsOlderDeletes()
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(
             """
@@ -123,13 +123,13 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
             get nothing                       |--|
             """);
 
-        IReadOnlyList<Operation> window = OffendingWindow.Find(history, Consistency.Register);
+        IReadOnlyList<Operation> window = CounterexampleFinder.Find(history, Consistency.Register);
 
         window.Select(operation => operation.Client).ShouldBe(["line 4", "line 5"]);
     }
 
     [Fact]
-    public void Message_OfABrokenHistory_DrawsIt()
+    public void Message_OfAnInvalidHistory_ContainsATimeDiagram()
     {
         var history = new HistoryRecorder(TimeProvider.System);
         IReadOnlyList<Operation> operations = HistoryText.Parse(

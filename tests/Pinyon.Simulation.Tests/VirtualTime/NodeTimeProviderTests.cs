@@ -7,7 +7,7 @@ public sealed class NodeTimeProviderTests
     private readonly ManualTimeProvider _world = new();
 
     [Fact]
-    public void Clocks_OfANodeAhead_DifferOnTheWallAlone()
+    public void Clocks_OfANodeAhead_DifferOnlyInWallClockTime()
     {
         var node = new NodeTimeProvider(_world, TimeSpan.FromSeconds(7));
 
@@ -31,7 +31,7 @@ public sealed class NodeTimeProviderTests
     }
 
     [Fact]
-    public void Timers_OfAFrozenNode_FireOnceWhenItGoesOn()
+    public void Timers_OfAFrozenNode_FireOnceWhenItResumes()
     {
         var node = new NodeTimeProvider(_world);
         int ticks = 0;

@@ -10,7 +10,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     private static readonly Member Client = new("client", "client:1");
     private static readonly Member Server = new("server", "server:1");
     private static readonly TimeSpan Latency = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Large = TimeSpan.FromSeconds(30);
 
     private readonly ManualTimeProvider _time = new();
     private readonly List<int> _taken = [];
@@ -18,11 +18,11 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [Theory]
     [InlineData(10)]
     [InlineData(200_000)]
-    public void Value_OfAnyLength_ComesBackAsItWas(int length) => Run(async (_, server) =>
+    public void Value_OfAnyLength_RoundTrips(int length) => Run(async (_, server) =>
     {
         byte[] value = [.. Enumerable.Range(0, length).Select(i => (byte)i)];
 
-        using PeerReply reply = await server.SendAsync(Set(value), Long, CancellationToken.None);
+        using PeerReply reply = await server.SendAsync(Set(value), Large, CancellationToken.None);
         PeerReply whole = reply.IsStreamed ? await reply.ReadToEndAsync(CancellationToken.None) : reply;
 
         _taken.ShouldBe([length]);
@@ -30,10 +30,10 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     });
 
     [Fact]
-    public void Connection_ThatBreaks_LosesTheReplyOfARequestThatWasCarriedOut() => Run(async (network, server) =>
+    public void Connection_ThatBreaks_LosesTheReplyOfAnExecutedRequest() => Run(async (network, server) =>
     {
-        await server.SendAsync(Set([1]), Long, CancellationToken.None);
-        Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Long, CancellationToken.None).AsTask();
+        await server.SendAsync(Set([1]), Large, CancellationToken.None);
+        Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Large, CancellationToken.None).AsTask();
         await Task.Delay(Latency * 1.5, _time);
 
         network.BreakConnections(Client, Server);
@@ -45,14 +45,14 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [Theory]
     [InlineData(10)]
     [InlineData(200_000)]
-    public void Request_ThatCannotPass_IsUnreachableInTwoSeconds(int length) => Run(async (network, server) =>
+    public void Request_OverACutLink_FailsAsUnreachableInTwoSeconds(int length) => Run(async (network, server) =>
     {
-        await server.SendAsync(Set([1]), Long, CancellationToken.None);
+        await server.SendAsync(Set([1]), Large, CancellationToken.None);
         TimeSpan began = _time.Elapsed;
         network.SetLink(Server, Client, InProcessLinkState.Silent);
 
         PeerException fault = await FaultAsync(
-            server.SendAsync(Set(new byte[length]), Long, CancellationToken.None).AsTask());
+            server.SendAsync(Set(new byte[length]), Large, CancellationToken.None).AsTask());
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
         (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));

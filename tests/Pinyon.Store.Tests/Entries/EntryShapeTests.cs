@@ -31,7 +31,7 @@ public sealed class EntryShapeTests
     [InlineData(65_535)]
     [InlineData(1_000_000)]
     [InlineData(StoreOptions.MaxValueBytesLimit)]
-    public void Spread_AnyLength_HoldsThePayloadExactlyAndWastesLittle(int length)
+    public void PlanBlocks_AnyLength_HoldsThePayloadExactlyAndWastesLittle(int length)
     {
         for (int value = length; value < Math.Min(length + 20_000, StoreOptions.MaxValueBytesLimit + 1); value += 97)
         {

@@ -9,7 +9,7 @@ internal sealed class NativeEntries
     private const int PageBytes = 64 << 10;
     private const int PageCount = 1024;
 
-    private readonly EntryBlocks _slots;
+    private readonly EntryBlocks _blocks;
 
     public NativeEntries()
     {
@@ -17,7 +17,7 @@ internal sealed class NativeEntries
         var region = new PageRegion(PageCount, PageBytes);
         Memory = new EntryMemory(region.Memory, classes);
         Pages = new SlabAllocator(new PageSource(region, 0), classes, PageCount);
-        _slots = new EntryBlocks(Memory, Pages);
+        _blocks = new EntryBlocks(Memory, Pages);
     }
 
     public EntryMemory Memory { get; }
@@ -29,11 +29,11 @@ internal sealed class NativeEntries
     {
         var shape = EntryShape.Create(key.Length, value.Length, in options, Memory.Classes);
         BlockPlan plan = shape.PlanBlocks(Memory.Classes);
-        uint entry = _slots.Allocate(in shape, in plan);
+        uint entry = _blocks.Allocate(in shape, in plan);
         Memory.WriteHeader(entry, in shape, in options, options.ExpiresAt);
-        _slots.Fill(entry, in shape, key, value);
+        _blocks.Fill(entry, in shape, key, value);
         return entry;
     }
 
-    public void Free(uint entry) => _slots.Free(entry);
+    public void Free(uint entry) => _blocks.Free(entry);
 }

@@ -77,11 +77,11 @@ public sealed class GeneratedWorkloadTests
         ((double)(lru - misses) / (lru - optimum)).ShouldBeInRange(0.3, 1);
     }
 
-    private static Trace Generate(string workload) => StreamKinds.Make(workload, Capacity, seed: 1);
+    private static Trace Generate(string workload) => StreamKinds.Create(workload, Capacity, seed: 1);
 
     private static int CountMisses(Trace trace, Func<PolicyEntryAccessor, IEvictionPolicy> createPolicy)
     {
         using var cache = new PolicyCache(Capacity, trace.Unique, seed: 0, createPolicy);
-        return trace.Keys.Index().Count(request => !cache.Ask(request.Item, request.Index));
+        return trace.Keys.Index().Count(request => !cache.Access(request.Item, request.Index));
     }
 }

@@ -16,7 +16,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Take_Twice_FindsItOnce()
+    public void Remove_Twice_FindsItOnce()
     {
         Add(1);
 
@@ -25,7 +25,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Take_FromTheMiddle_MakesRoomForOne()
+    public void Remove_FromTheMiddle_FreesSpaceForOne()
     {
         Add(1, 2, 3);
         _ghosts.Remove(2).ShouldBeTrue();
@@ -58,7 +58,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Queue_RandomOperations_RemembersWhoLeftLast()
+    public void Queue_RandomOperations_RemembersTheLatestEvictedKeys()
     {
         const int Seed = 7;
         const int Room = 500;
@@ -85,11 +85,11 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Bytes_AnyRoom_AreNotNineForAKey()
+    public void Bytes_AnyCapacity_AreUnderNinePerKey()
     {
-        foreach (int room in (int[])[1_000, 10_007, 1_000_000])
+        foreach (int capacity in (int[])[1_000, 10_007, 1_000_000])
         {
-            (new GhostQueue(room).Bytes / (double)room).ShouldBeLessThan(8.9);
+            (new GhostQueue(capacity).Bytes / (double)capacity).ShouldBeLessThan(8.9);
         }
     }
 

@@ -129,7 +129,7 @@ public sealed class GoldenMissesTests
         int misses = 0;
         for (int i = 0; i < requests.Keys.Length; i++)
         {
-            if (!cache.Ask(requests.Keys[i], i)) misses++;
+            if (!cache.Access(requests.Keys[i], i)) misses++;
         }
 
         List<string> faults = [];

@@ -30,7 +30,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Read_Entry_KeepsItAmongTheLast()
+    public void Read_Entry_MakesItMostRecent()
     {
         Fill(_three, "abc");
         _three.Get("a");
@@ -40,7 +40,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_EntryAgain_KeepsItAmongTheLast()
+    public void Write_EntryAgain_MakesItMostRecent()
     {
         Fill(_three, "abcad");
 
@@ -48,7 +48,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_EntryAgainInAnotherSize_KeepsItAmongTheLast()
+    public void Write_EntryAgainInAnotherSize_MakesItMostRecent()
     {
         Fill(_three, "abc");
         Fill(_three, "a", 5000);
@@ -58,7 +58,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Expire_Entry_KeepsItAmongTheLast()
+    public void Expire_Entry_MakesItMostRecent()
     {
         Fill(_three, "abc");
         _three.Renew("a", default);

@@ -9,7 +9,7 @@ namespace Pinyon.Store.Tests.Eviction;
 /// </summary>
 public sealed class MidpointLruPolicyTests : IDisposable
 {
-    private const int Room = 16;
+    private const int Capacity = 16;
     private const int Wait = 1000;
 
     private readonly FakeEntries _entries = new(200);
@@ -17,14 +17,14 @@ public sealed class MidpointLruPolicyTests : IDisposable
     private long _now;
 
     public MidpointLruPolicyTests() => _policy =
-        new MidpointLruPolicy(_entries.Entries, Room, Room, new MidpointSettings { PromotionMilliseconds = Wait });
+        new MidpointLruPolicy(_entries.Entries, Capacity, Capacity, new MidpointSettings { PromotionMilliseconds = Wait });
 
     public void Dispose() => _entries.Dispose();
 
     [Fact]
     public void Add_UntilFull_KeepsThreeEighthsOldWithinTheTolerance()
     {
-        Add(1, Room);
+        Add(1, Capacity);
 
         _policy.OldCount.ShouldBeInRange(5, 7);
     }
@@ -32,7 +32,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [Fact]
     public void Hit_BeforeTheFirstEviction_MovesNothing()
     {
-        Add(1, Room);
+        Add(1, Capacity);
         _now += Wait;
         Hit(LastIn());
 
@@ -44,7 +44,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     public void Hit_WhileFillingIfThatIsWanted_MovesToTheFront()
     {
         var settings = new MidpointSettings { PromotionMilliseconds = 0, MovesWhileFilling = true };
-        var policy = new MidpointLruPolicy(_entries.Entries, Room, Room, settings);
+        var policy = new MidpointLruPolicy(_entries.Entries, Capacity, Capacity, settings);
         for (int number = 1; number <= 3; number++) policy.Add(_entries.Write(number, 0, 1), 0, _now);
         policy.RecordHit(FakeEntries.Reference(1), 0, _now);
 
@@ -56,16 +56,16 @@ public sealed class MidpointLruPolicyTests : IDisposable
     public void Evict_OldPart_GoesFromItsEnd()
     {
         // New entries start at the head of the old part, behind the former young ones: 17 is not the next victim.
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         int[] victims = [.. Enumerable.Range(0, 5).Select(_ => FakeEntries.Number(_policy.Evict(_now)))];
 
-        victims.ShouldNotContain(Room + 1);
+        victims.ShouldNotContain(Capacity + 1);
     }
 
     [Fact]
     public void Hit_OldTooEarly_StaysAndIsCounted()
     {
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         _now += Wait - 1;
         Hit(LastIn());
 
@@ -76,7 +76,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [Fact]
     public void Hit_OldLongEnough_BecomesYoungAndIsCounted()
     {
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         _now += Wait;
         Hit(LastIn());
 
@@ -87,11 +87,11 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [Fact]
     public void Scan_AsLongAsYouLike_LeavesTheYoungPart()
     {
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         _now += Wait;
         int kept = LastIn();
         Hit(kept);
-        Add(Room + 2, 150);
+        Add(Capacity + 2, 150);
 
         _policy.CheckConsistency([]).ShouldContain(FakeEntries.Reference(kept));
     }
@@ -99,12 +99,12 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [Fact]
     public void Hit_YoungInItsFirstQuarter_Stays()
     {
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         _now += Wait;
-        Hit(Room + 1);
+        Hit(Capacity + 1);
         Hit(LastIn());
         (int Made, string Order) before = ((int)_policy.MadeYoung, Order());
-        Hit(Room + 1);
+        Hit(Capacity + 1);
 
         Order().ShouldBe(before.Order);
         _policy.MadeYoung.ShouldBe(before.Made);
@@ -113,15 +113,15 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [Fact]
     public void Hit_YoungThatDrifted_MovesToTheFront()
     {
-        Add(1, Room + 1);
+        Add(1, Capacity + 1);
         _now += Wait;
-        Hit(Room + 1);
+        Hit(Capacity + 1);
         Hit(LastIn());
-        Order().ShouldStartWith($"{LastIn()} {Room + 1} ");
-        Add(Room + 2, Room + 5);
-        Hit(Room + 1);
+        Order().ShouldStartWith($"{LastIn()} {Capacity + 1} ");
+        Add(Capacity + 2, Capacity + 5);
+        Hit(Capacity + 1);
 
-        Order().ShouldStartWith($"{Room + 1} {LastIn()} ");
+        Order().ShouldStartWith($"{Capacity + 1} {LastIn()} ");
     }
 
     [Theory]
@@ -129,7 +129,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [InlineData(5, 1000, 50)]
     [InlineData(95, 1000, 949)]
     [InlineData(50, 1000, 500)]
-    public void OldOf_Percent_IsTheNearestPartOf1024(int percent, int entries, int old) =>
+    public void GetTargetOldCount_Percent_IsTheNearestPartOf1024(int percent, int entries, int old) =>
         new MidpointSettings { OldPercent = percent }.GetTargetOldCount(entries).ShouldBe(old);
 
     private void Add(int first, int last)
@@ -137,12 +137,12 @@ public sealed class MidpointLruPolicyTests : IDisposable
         for (int number = first; number <= last; number++)
         {
             _policy.Add(_entries.Write(number, (ulong)number, 1), (ulong)number, _now);
-            if (_policy.TotalCharge > Room) _policy.Evict(_now);
+            if (_policy.TotalCharge > Capacity) _policy.Evict(_now);
         }
     }
 
     // Returns the newest old entry. The entry after it moved to the young list to keep the midpoint in position.
-    private static int LastIn() => Room - 1;
+    private static int LastIn() => Capacity - 1;
 
     private void Hit(int number) => _policy.RecordHit(FakeEntries.Reference(number), (ulong)number, _now);
 

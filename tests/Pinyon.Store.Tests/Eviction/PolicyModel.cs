@@ -23,7 +23,7 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
     }
 
     /// <summary>Returns a message for each inconsistency.</summary>
-    public List<string> Faults()
+    public List<string> FindInconsistencies()
     {
         List<string> faults = [];
         IReadOnlyCollection<uint> held = policy.CheckConsistency(faults);

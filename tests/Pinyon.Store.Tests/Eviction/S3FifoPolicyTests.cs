@@ -25,7 +25,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Evict_HitTwice_GoesOverToMain()
+    public void Evict_HitTwice_MovesToMain()
     {
         Add(1, 11);
         Hit(1);
@@ -35,7 +35,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Evict_HitOnce_Goes()
+    public void Evict_HitOnce_IsEvicted()
     {
         Add(1, 11);
         Hit(1);

@@ -4,25 +4,25 @@ namespace Pinyon.Store.Tests.Eviction;
 
 public sealed class ShadowCacheTests
 {
-    private const int Room = 100;
+    private const int Capacity = 100;
 
     [Fact]
-    public void Ask_LoopAndStrictGate_KeepsNearlyAllThatFits() =>
+    public void Access_LoopAndStrictAdmission_KeepsNearlyAllThatFits() =>
         HitsOfALastRound(new WTinyLfuParameters(0.01, IsStrict: true), 150).ShouldBeGreaterThan(90);
 
     [Fact]
-    public void Ask_LoopAndWindowOfEverything_IsLru() =>
-        HitsOfALastRound(new WTinyLfuParameters(1, IsStrict: false), Room + 1).ShouldBe(0);
+    public void Access_LoopAndWindowOfEverything_IsLru() =>
+        HitsOfALastRound(new WTinyLfuParameters(1, IsStrict: false), Capacity + 1).ShouldBe(0);
 
     [Fact]
-    public void Ask_LoopThatFits_HitsAlways() =>
-        HitsOfALastRound(new WTinyLfuParameters(0.4, IsStrict: false), Room).ShouldBe(Room);
+    public void Access_LoopThatFits_HitsAlways() =>
+        HitsOfALastRound(new WTinyLfuParameters(0.4, IsStrict: false), Capacity).ShouldBe(Capacity);
 
     [Fact]
-    public void Capacity_Smaller_LetsEntriesGoWithTheNextRequests()
+    public void Capacity_Smaller_EvictsEntriesDuringTheNextRequests()
     {
-        var shadow = new ShadowCache(Room, new WTinyLfuParameters(0.4, IsStrict: false)) { Capacity = Room };
-        for (uint print = 1; print <= Room; print++) shadow.Access(print, 1);
+        var shadow = new ShadowCache(Capacity, new WTinyLfuParameters(0.4, IsStrict: false)) { Capacity = Capacity };
+        for (uint print = 1; print <= Capacity; print++) shadow.Access(print, 1);
 
         shadow.Capacity = 30;
         shadow.Access(1000, 1);
@@ -32,7 +32,7 @@ public sealed class ShadowCacheTests
 
     private static int HitsOfALastRound(WTinyLfuParameters setting, int loop)
     {
-        var shadow = new ShadowCache(Room, setting) { Capacity = Room };
+        var shadow = new ShadowCache(Capacity, setting) { Capacity = Capacity };
         int hits = 0;
         for (int round = 1; round <= 20; round++)
         {

@@ -11,7 +11,7 @@ namespace Pinyon.Store.Tests.Eviction;
 /// </summary>
 public sealed class WTinyLfuPolicyTests
 {
-    private const int Room = 1000;
+    private const int Capacity = 1000;
     private const int LastHot = 20_000;
 
     [Fact]
@@ -21,13 +21,13 @@ public sealed class WTinyLfuPolicyTests
         long now = 0;
         for (int round = 0; round < 20; round++)
         {
-            for (uint key = 0; key < Room / 2; key++) cache.Ask(key, now++);
+            for (uint key = 0; key < Capacity / 2; key++) cache.Access(key, now++);
         }
 
-        for (uint key = 100_000; key < 104_000; key++) cache.Ask(key, now++);
+        for (uint key = 100_000; key < 104_000; key++) cache.Access(key, now++);
 
-        int kept = Enumerable.Range(0, Room / 2).Count(key => cache.Ask((uint)key, now++));
-        kept.ShouldBeGreaterThan(Room / 2 * 9 / 10);
+        int kept = Enumerable.Range(0, Capacity / 2).Count(key => cache.Access((uint)key, now++));
+        kept.ShouldBeGreaterThan(Capacity / 2 * 9 / 10);
     }
 
     [Fact]
@@ -37,21 +37,21 @@ public sealed class WTinyLfuPolicyTests
         using PolicyCache cache = Make();
         for (uint key = 400; key < 60_000; key++)
         {
-            cache.Ask(key, key);
-            cache.Ask(key - 400, key);
+            cache.Access(key, key);
+            cache.Access(key - 400, key);
         }
 
         ((WTinyLfuPolicy)cache.Policy).WindowFraction.ShouldBeGreaterThan(0.65);
     }
 
     [Fact]
-    public void Window_LoopLargerThanTheRoom_BecomesSmallAndTheGateStrict()
+    public void Window_LoopLargerThanTheCapacity_BecomesSmallAndTheAdmissionStrict()
     {
         using PolicyCache cache = Make();
         int hits = 0;
         for (int i = 0; i < 200_000; i++)
         {
-            if (cache.Ask((uint)(i % (Room * 2)), i)) hits++;
+            if (cache.Access((uint)(i % (Capacity * 2)), i)) hits++;
         }
 
         var policy = (WTinyLfuPolicy)cache.Policy;
@@ -65,19 +65,19 @@ public sealed class WTinyLfuPolicyTests
     {
         // Strict admission retains entries that were once popular. Aging by the clock hand removes that advantage.
         using PolicyCache cache = Make();
-        const int Loop = Room * 3 / 2;
-        for (int i = 0; i < 100_000; i++) cache.Ask((uint)(i % Loop), i);
+        const int Loop = Capacity * 3 / 2;
+        for (int i = 0; i < 100_000; i++) cache.Access((uint)(i % Loop), i);
         int hits = 0;
         for (int i = 0; i < 100_000; i++)
         {
-            if (cache.Ask((uint)(Loop + (i % Loop)), i) && i >= 50_000) hits++;
+            if (cache.Access((uint)(Loop + (i % Loop)), i) && i >= 50_000) hits++;
         }
 
         hits.ShouldBeGreaterThan(50_000 * 55 / 100, "two thirds would be the optimum");
     }
 
     [Fact]
-    public void Window_ThatWasAllInAStore_GivesBackWhenAScanRunsThrough()
+    public void Window_ThatGrewToTheWholeStore_ShrinksDuringAScan()
     {
         // A full shard reports most hits between a write and its eviction, so the window must be able to shrink then
         // too. LRU evicts each hot key before it is requested again. The keys that the shadow caches sample depend on
@@ -89,9 +89,9 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Ask_SameSeed_SameHits()
+    public void Access_SameSeed_SameHits()
     {
-        Trace trace = StreamKinds.Make("phase-mixed", 300, seed: 5);
+        Trace trace = StreamKinds.Create("phase-mixed", 300, seed: 5);
 
         Hits(trace).ShouldBe(Hits(trace));
 
@@ -99,31 +99,31 @@ public sealed class WTinyLfuPolicyTests
         {
             using PolicyCache cache = new(
                 300, trace.Unique, seed: 5, entries => new WTinyLfuPolicy(entries, 300, 300));
-            return trace.Keys.Index().Count(request => cache.Ask(request.Item, request.Index));
+            return trace.Keys.Index().Count(request => cache.Access(request.Item, request.Index));
         }
     }
 
     [Fact]
-    public void Add_KeyThatWasOftenAskedFor_IsLetInAgain()
+    public void Add_KeyThatWasOftenRequested_IsAdmittedAgain()
     {
         // All of main was requested three times. New keys leave at once; a key that was in main comes back and stays.
         using PolicyCache cache = Make();
         long now = 0;
         for (int round = 0; round < 3; round++)
         {
-            for (uint key = 0; key < Room * 9 / 10; key++) cache.Ask(key, now++);
+            for (uint key = 0; key < Capacity * 9 / 10; key++) cache.Access(key, now++);
         }
 
-        for (uint key = 10_000; key < 12_000; key++) cache.Ask(key, now++);
-        int kept = Enumerable.Range(0, Room * 9 / 10).Count(key => cache.Ask((uint)key, now++));
-        for (uint key = 20_000; key < 22_000; key++) cache.Ask(key, now++);
-        int again = Enumerable.Range(0, Room * 9 / 10).Count(key => cache.Ask((uint)key, now++));
+        for (uint key = 10_000; key < 12_000; key++) cache.Access(key, now++);
+        int kept = Enumerable.Range(0, Capacity * 9 / 10).Count(key => cache.Access((uint)key, now++));
+        for (uint key = 20_000; key < 22_000; key++) cache.Access(key, now++);
+        int again = Enumerable.Range(0, Capacity * 9 / 10).Count(key => cache.Access((uint)key, now++));
 
         again.ShouldBeGreaterThan(kept * 9 / 10);
     }
 
     [Fact]
-    public void Hit_HalfOfTheRoomFree_CountsAndMovesNothing()
+    public void Hit_HalfOfTheCapacityFree_CountsAndMovesNothing()
     {
         using var entries = new FakeEntries(4);
         var policy = new WTinyLfuPolicy(entries.Entries, 100, 100);
@@ -150,20 +150,20 @@ public sealed class WTinyLfuPolicyTests
     }
 
     private static PolicyCache Make() =>
-        new(Room, unique: 120_000, seed: 3, entries => new WTinyLfuPolicy(entries, Room, Room));
+        new(Capacity, unique: 120_000, seed: 3, entries => new WTinyLfuPolicy(entries, Capacity, Capacity));
 
     /// <summary>Returns the hits among the last requests for hot keys during a scan.</summary>
     private static int HitsAfterAScan(int keySet)
     {
-        const int Hot = Room / 2;
+        const int Hot = Capacity / 2;
         uint from = (uint)keySet * 1_000_000;
         List<uint> keys = [];
         for (uint key = from + 400; key < from + 30_000; key++) keys.AddRange([key, key - 400]);
         for (uint i = 0; i < 300_000; i++) keys.Add(from + (i % 5 == 0 ? 30_000 + i / 5 % Hot : 40_000 + i));
         var trace = new Trace("recency, then a scan", [.. keys], (int)from + 340_000);
         using var cache = new StoreCache(
-            StoreCache.WithinEntries(Room) with { Eviction = EvictionPolicyKind.WTinyLfu }, trace, seed: 3, shards: 1);
+            StoreCache.WithinEntries(Capacity) with { Eviction = EvictionPolicyKind.WTinyLfu }, trace, seed: 3, shards: 1);
         return keys.Index().Count(request =>
-            cache.Ask(request.Item, request.Index) && request.Index >= keys.Count - (5 * LastHot));
+            cache.Access(request.Item, request.Index) && request.Index >= keys.Count - (5 * LastHot));
     }
 }

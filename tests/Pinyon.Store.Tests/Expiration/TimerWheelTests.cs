@@ -17,7 +17,7 @@ public sealed class TimerWheelTests
     [InlineData(4096)]
     [InlineData(1L << 60)]
     [InlineData(long.MaxValue - 1)]
-    public void Advance_OneEntry_FiresAtItsEndAndNotBefore(long end)
+    public void Advance_OneEntry_FiresAtItsExpirationAndNotBefore(long end)
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(end);
@@ -29,7 +29,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Arm_NeverEnding_IsInNoSlot()
+    public void Schedule_NeverExpiring_IsInNoBucket()
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(10);
@@ -42,7 +42,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Arm_EndInThePast_FiresAtTheNextStep()
+    public void Schedule_ExpirationInThePast_FiresAtTheNextStep()
     {
         var wheel = new TimerWheel(_entries.Memory);
         Fire(wheel, 1000);
@@ -54,7 +54,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Disarm_Twice_LeavesTheOthers()
+    public void Unschedule_Twice_LeavesTheOthers()
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint[] entries = [EndingAt(70), EndingAt(71), EndingAt(72)];
@@ -68,7 +68,7 @@ public sealed class TimerWheelTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Advance_RandomArmsAndJumps_FiresWhatAListWouldFire(int seed)
+    public void Advance_RandomSchedulesAndJumps_FiresWhatAListWouldFire(int seed)
     {
         var random = new Random(seed);
         var wheel = new TimerWheel(_entries.Memory);

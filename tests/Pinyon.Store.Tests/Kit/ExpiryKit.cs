@@ -14,7 +14,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(60, 90, 60, false)]
     [InlineData(long.MaxValue, long.MaxValue, long.MaxValue - 1, true)]
     [InlineData(0, long.MaxValue - 10, long.MaxValue - 1, true)]
-    public void Read_EntryWrittenAtTen_LivesUntilTheEarlierEnd(long expiresAt, long idle, long now, bool found)
+    public void Read_EntryWrittenAtTen_LivesUntilTheEarlierExpiration(long expiresAt, long idle, long now, bool found)
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt, TimeToIdle: idle), 10);
@@ -24,7 +24,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_EntryWithTimeToIdle_BeginsItAgain()
+    public void Read_EntryWithTimeToIdle_RestartsTheIdleTime()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: 250, TimeToIdle: 100));
@@ -52,7 +52,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Expire_NewTimes_TakeThePlaceOfTheOldOnes()
+    public void Expire_NewTimes_ReplaceTheOldOnes()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, Flags: 9, ExpiresAt: 100));
@@ -89,7 +89,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Expire_LargeValueThatEnds_MayBeMadeToStay()
+    public void Expire_LargeValueThatExpires_CanBeMadePermanent()
     {
         EntryStore store = Create();
         store.Put("key", new string('v', 100_000), new WriteOptions(1, ExpiresAt: 100));

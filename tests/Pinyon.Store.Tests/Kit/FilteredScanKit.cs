@@ -7,7 +7,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void Scan_Filter_ComesBeforeTheSinkAndSaysForWhom()
+    public void Scan_Filter_RunsBeforeTheSinkAndSelectsTheConsumers()
     {
         EntryStore store = Create();
         for (int i = 0; i < 2000; i++) store.Put($"key{i}", $"value{i}", new WriteOptions((ulong)i + 1));
@@ -55,7 +55,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public void Scan_BesideWriters_MeetsEverythingThatStaysAndSeesWholeKeys(int seed)
+    public void Scan_BesideWriters_VisitsEverythingThatStaysAndSeesWholeKeys(int seed)
     {
         EntryStore store = Create();
         string[] staying = [.. Enumerable.Range(0, 1000).Select(KeyOf)];

@@ -12,24 +12,24 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(16_300)]
     [InlineData(100_000)]
     [InlineData(1 << 20)]
-    public void Draft_FilledInPieces_IsReadBackAndLent(int length)
+    public void BeginWrite_FilledInSegments_IsReadBackAndPinned(int length)
     {
         EntryStore store = Create();
         byte[] value = BytesOf(length);
-        using UncommittedEntry draft = Begin(store, "key", length);
-        foreach (byte[] part in value.Chunk(7777)) draft.Append(part);
+        using UncommittedEntry uncommitted = Begin(store, "key", length);
+        foreach (byte[] part in value.Chunk(7777)) uncommitted.Append(part);
 
         store.Get("key").ShouldBeNull();
         store.ScanAll().Seen.ShouldBeEmpty();
         store.Statistics.HeldBytes.ShouldBeGreaterThan(length);
         var options = new WriteOptions(7, 9, ExpiresAt: 800, TimeToIdle: 600) { IsMarked = true };
-        store.Write(draft, in options, 1).ShouldBe(new WriteResult(WriteStatus.Stored, 7));
+        store.Write(uncommitted, in options, 1).ShouldBe(new WriteResult(WriteStatus.Stored, 7));
 
         var sink = new CopySink();
         store.Read(new EntryKey("key"u8), 1, ref sink).ShouldBe(ReadStatus.Found);
         sink.Value.ShouldBe(value);
         sink.Info.ShouldBe(new EntryInfo(length, 7, 9, 800, 600) { IsMarked = true });
-        using EntryPin pin = Lend(store, "key");
+        using EntryPin pin = PinEntry(store, "key");
         Join(pin).ShouldBe(value);
         pin.Info.ShouldBe(sink.Info);
         store.Statistics.HeldBytes.ShouldBe(0);
@@ -37,7 +37,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Draft_WrittenWithoutTimes_NeverEndsAndIsRenewedInItsPlace()
+    public void BeginWrite_WrittenWithoutTimes_NeverExpiresAndIsRenewedInPlace()
     {
         EntryStore store = Create();
         Publish(store, "key", BytesOf(100_000), new WriteOptions(1));
@@ -54,61 +54,61 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Draft_Disposed_GivesEverythingBack()
+    public void BeginWrite_Disposed_GivesEverythingBack()
     {
         EntryStore store = Create();
         long before = store.Statistics.Bytes;
-        UncommittedEntry draft = Begin(store, "key", 500_000);
-        draft.Append(BytesOf(400_000));
-        Memory<byte> rest = draft.GetMemory();
+        UncommittedEntry uncommitted = Begin(store, "key", 500_000);
+        uncommitted.Append(BytesOf(400_000));
+        Memory<byte> rest = uncommitted.GetMemory();
         store.Statistics.Bytes.ShouldBeGreaterThan(before + 500_000);
 
-        draft.Dispose();
-        draft.Dispose();
+        uncommitted.Dispose();
+        uncommitted.Dispose();
 
         store.Statistics.Bytes.ShouldBe(before);
         store.CheckConsistency().ShouldBeEmpty();
         Should.Throw<ObjectDisposedException>(() => rest.Span[0] = 1);
-        Should.Throw<ObjectDisposedException>(() => draft.GetMemory());
-        Should.Throw<ObjectDisposedException>(() => store.Write(draft, default, 0));
+        Should.Throw<ObjectDisposedException>(() => uncommitted.GetMemory());
+        Should.Throw<ObjectDisposedException>(() => store.Write(uncommitted, default, 0));
     }
 
     [Fact]
-    public void Draft_MoreThanAnEighth_IsBusyAndEvictsNothing()
+    public void BeginWrite_MoreThanAnEighth_IsBusyAndEvictsNothing()
     {
         EntryStore store = Create(Budget);
         store.Put("key", "value");
-        List<UncommittedEntry> drafts = [];
+        List<UncommittedEntry> uncommittedEntries = [];
         while (store.BeginWrite(
-            new EntryKey($"{drafts.Count}".Bytes()), 100_000, 0, out UncommittedEntry? draft) is var status
+            new EntryKey($"{uncommittedEntries.Count}".Bytes()), 100_000, 0, out UncommittedEntry? uncommitted) is var status
             && status == BeginWriteStatus.Started)
         {
-            drafts.Add(draft!);
+            uncommittedEntries.Add(uncommitted!);
         }
 
-        drafts.Count.ShouldBeGreaterThan(1);
+        uncommittedEntries.Count.ShouldBeGreaterThan(1);
         store.Statistics.HeldBytes.ShouldBeLessThanOrEqualTo(Budget / 8);
         store.Get("key").ShouldBe("value");
         store.BeginWrite(new EntryKey("key"u8), Budget, 0, out _).ShouldBe(BeginWriteStatus.TooLarge);
-        drafts.ForEach(draft => draft.Dispose());
+        uncommittedEntries.ForEach(uncommitted => uncommitted.Dispose());
         Begin(store, "key", 100_000).Dispose();
         store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
-    public void Write_DraftThatIsNotWholeOrAnotherStores_Throws()
+    public void Write_UncommittedEntryThatIsNotWholeOrAnotherStores_Throws()
     {
         EntryStore store = Create();
-        using UncommittedEntry draft = Begin(store, "key", 10);
-        draft.Append("123456789"u8);
+        using UncommittedEntry uncommitted = Begin(store, "key", 10);
+        uncommitted.Append("123456789"u8);
 
-        Should.Throw<ArgumentException>(() => store.Write(draft, default, 0)).Message.ShouldContain(": 1 bytes");
-        Should.Throw<ArgumentOutOfRangeException>(() => draft.Append("12"u8));
-        Should.Throw<ArgumentOutOfRangeException>(() => draft.Advance(2));
-        draft.Append("0"u8);
-        Should.Throw<ArgumentException>(() => Create().Write(draft, default, 0));
+        Should.Throw<ArgumentException>(() => store.Write(uncommitted, default, 0)).Message.ShouldContain(": 1 bytes");
+        Should.Throw<ArgumentOutOfRangeException>(() => uncommitted.Append("12"u8));
+        Should.Throw<ArgumentOutOfRangeException>(() => uncommitted.Advance(2));
+        uncommitted.Append("0"u8);
+        Should.Throw<ArgumentException>(() => Create().Write(uncommitted, default, 0));
 
-        store.Write(draft, default, 0).Status.ShouldBe(WriteStatus.Stored);
+        store.Write(uncommitted, default, 0).Status.ShouldBe(WriteStatus.Stored);
         store.Get("key").ShouldBe("1234567890");
     }
 
@@ -118,26 +118,26 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(5, "m", false)]
     [InlineData(5, "z", true)]
     [InlineData(6, "a", true)]
-    public void Write_DraftUnderIfNewer_IsComparedLikeAnyValue(ulong version, string letter, bool wins)
+    public void Write_UncommittedEntryUnderIfNewer_IsComparedLikeAnyValue(ulong version, string letter, bool wins)
     {
         EntryStore store = Create();
         string old = new('m', 50_000);
         string value = new string('m', 49_999) + letter;
         store.Put("key", old, new WriteOptions(5));
-        using UncommittedEntry draft = Begin(store, "key", value.Length);
-        draft.Append(value.Bytes());
+        using UncommittedEntry uncommitted = Begin(store, "key", value.Length);
+        uncommitted.Append(value.Bytes());
 
-        store.Write(draft, new WriteOptions(version, When: Condition.IfNewer), 0)
+        store.Write(uncommitted, new WriteOptions(version, When: Condition.IfNewer), 0)
             .ShouldBe(new WriteResult(wins ? WriteStatus.Stored : WriteStatus.ConditionFailed, wins ? version : 5));
 
         store.Get("key").ShouldBe(wins ? value : old);
-        if (!wins) store.Write(draft, new WriteOptions(7), 0).Status.ShouldBe(WriteStatus.Stored);
+        if (!wins) store.Write(uncommitted, new WriteOptions(7), 0).Status.ShouldBe(WriteStatus.Stored);
         store.Get("key").ShouldBe(value);
         store.CheckConsistency().ShouldBeEmpty();
     }
 
     [Fact]
-    public void Write_DraftWhoseTimeIsOver_ReplacesAndIsGone()
+    public void Write_UncommittedEntryWhoseTimeIsOver_ReplacesAndIsGone()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -162,9 +162,9 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
             Publish(store, key, value, new WriteOptions(1));
         }
 
-        using EntryPin removed = Lend(store, "removed");
-        using EntryPin replaced = Lend(store, "replaced");
-        using EntryPin evicted = Lend(store, "evicted");
+        using EntryPin removed = PinEntry(store, "removed");
+        using EntryPin replaced = PinEntry(store, "replaced");
+        using EntryPin evicted = PinEntry(store, "evicted");
         store.Statistics.HeldBytes.ShouldBe(0);
         store.Delete("removed");
         store.Put("replaced", new string('x', length));
@@ -184,7 +184,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void TryPin_MoreThanAnEighth_FailsUntilOneIsLetGo()
+    public void TryPin_MoreThanAnEighth_FailsUntilOneIsUnpinned()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 20; i++) Publish(store, $"key{i}", BytesOf(100_000), default);
@@ -196,16 +196,16 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
         pins.Count.ShouldBeInRange(2, (int)(Budget / 8 / 100_000));
         pins.ForEach(pin => pin.Dispose());
-        Lend(store, "key19").Dispose();
+        PinEntry(store, "key19").Dispose();
     }
 
     [Fact]
-    public void TryPin_TheSameEntryTwice_CountsItOnceAndNeedsBothToLetGo()
+    public void TryPin_TheSameEntryTwice_CountsItOnceAndNeedsBothToUnpin()
     {
         EntryStore store = Create(Budget);
         byte[] value = BytesOf(300_000);
         Publish(store, "key", value, default);
-        EntryPin[] pins = [.. Enumerable.Range(0, 10).Select(_ => Lend(store, "key"))];
+        EntryPin[] pins = [.. Enumerable.Range(0, 10).Select(_ => PinEntry(store, "key"))];
         store.Delete("key");
 
         foreach (EntryPin pin in pins[1..]) pin.Dispose();
@@ -258,21 +258,21 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Dispose_StoreBeforePinAndDraft_LeavesTheirBytesAlone()
+    public void Dispose_StoreBeforePinAndUncommittedEntry_LeavesTheirBytesAlone()
     {
         EntryStore store = Create();
         byte[] value = BytesOf(300_000);
         Publish(store, "key", value, default);
-        EntryPin pin = Lend(store, "key");
-        UncommittedEntry draft = Begin(store, "other", 100_000);
+        EntryPin pin = PinEntry(store, "key");
+        UncommittedEntry uncommitted = Begin(store, "other", 100_000);
 
         store.Dispose();
 
         Join(pin).ShouldBe(value);
-        draft.Append(value.AsSpan(0, 100_000));
-        Should.Throw<ObjectDisposedException>(() => store.Write(draft, default, 0));
+        uncommitted.Append(value.AsSpan(0, 100_000));
+        Should.Throw<ObjectDisposedException>(() => store.Write(uncommitted, default, 0));
         pin.Dispose();
-        draft.Dispose();
+        uncommitted.Dispose();
     }
 
     private static byte[] BytesOf(int length)
@@ -286,19 +286,19 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
 
     private static UncommittedEntry Begin(EntryStore store, string key, long length)
     {
-        store.BeginWrite(new EntryKey(key.Bytes()), length, 0, out UncommittedEntry? draft)
+        store.BeginWrite(new EntryKey(key.Bytes()), length, 0, out UncommittedEntry? uncommitted)
             .ShouldBe(BeginWriteStatus.Started);
-        return draft!;
+        return uncommitted!;
     }
 
     private static void Publish(EntryStore store, string key, byte[] value, WriteOptions options, long now = 0)
     {
-        using UncommittedEntry draft = Begin(store, key, value.Length);
-        draft.Append(value);
-        store.Write(draft, in options, now).Status.ShouldBe(WriteStatus.Stored);
+        using UncommittedEntry uncommitted = Begin(store, key, value.Length);
+        uncommitted.Append(value);
+        store.Write(uncommitted, in options, now).Status.ShouldBe(WriteStatus.Stored);
     }
 
-    private static EntryPin Lend(EntryStore store, string key)
+    private static EntryPin PinEntry(EntryStore store, string key)
     {
         store.TryPin(new EntryKey(key.Bytes()), 0, out EntryPin? pin).ShouldBeTrue();
         return pin!;

@@ -7,7 +7,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Operations_LittleRoom_KeepTheBudgetAndLoseNothingUncounted(int seed)
+    public void Operations_LittleCapacity_KeepTheBudgetAndLoseNothingUncounted(int seed)
     {
         const long Budget = 512 << 10;
         var random = new Random(seed);

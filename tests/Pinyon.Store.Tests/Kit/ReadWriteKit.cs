@@ -66,7 +66,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_EmptyReservation_TellsTheInfoAlone()
+    public void Read_EmptyReservation_ReturnsTheInfoAlone()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(3));
@@ -120,7 +120,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [InlineData("value", "")]
     [InlineData("", "value")]
     [InlineData("one", "two")]
-    public void Write_SecondValue_TakesThePlaceOfTheFirst(string first, string second)
+    public void Write_SecondValue_ReplacesTheFirst(string first, string second)
     {
         EntryStore store = Create();
         store.Put("key", first, new WriteOptions(1, Flags: 1, ExpiresAt: 50));

@@ -16,7 +16,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(1)]
     [InlineData(10)]
     [InlineData(100_000)]
-    public void Scan_QuietStore_MeetsEveryEntryOnce(int count)
+    public void Scan_QuietStore_VisitsEveryEntryOnce(int count)
     {
         EntryStore store = Create();
         string[] keys = [.. Enumerable.Range(0, 3000).Select(i => $"key{i}")];
@@ -42,7 +42,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_ExpiredEntry_IsNotMet()
+    public void Scan_ExpiredEntry_IsNotVisited()
     {
         EntryStore store = Create();
         store.Put("old", "value", new WriteOptions(1, ExpiresAt: 10));

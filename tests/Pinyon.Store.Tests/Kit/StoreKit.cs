@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 /// <summary>Base class of the store tests that run once for each setup, with one subclass per aspect.</summary>
 public abstract class StoreKit(StoreSetup setup) : IDisposable
 {
-    private const long Roomy = 64 << 20;
+    private const long LargeBudget = 64 << 20;
 
     private readonly List<EntryStore> _made = [];
     private readonly Dictionary<long, EntryStore> _probes = [];
@@ -16,7 +16,7 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
     }
 
     /// <summary>Creates a store that is large enough never to evict.</summary>
-    private protected EntryStore Create() => Create(Roomy);
+    private protected EntryStore Create() => Create(LargeBudget);
 
     private protected EntryStore Create(long budget) => Create(new StoreOptions { BudgetBytes = budget });
 
@@ -30,7 +30,7 @@ public abstract class StoreKit(StoreSetup setup) : IDisposable
     /// <summary>
     /// Returns the charge of one entry in a store with the given budget, independent of other entries.
     /// </summary>
-    private protected long ChargeOf(int keyLength, in EntryInfo info, long budget = Roomy)
+    private protected long ChargeOf(int keyLength, in EntryInfo info, long budget = LargeBudget)
     {
         var options = new WriteOptions(
             1, info.Flags == 0 ? 0u : 1, info.ExpiresAt == 0 ? 0 : long.MaxValue,

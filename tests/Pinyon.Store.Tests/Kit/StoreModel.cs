@@ -7,7 +7,7 @@ internal sealed class StoreModel
     private readonly Dictionary<string, ModelEntry> _tombstones = [];
 
     /// <summary>The model's single tombstone watermark, which either the test or the store has raised.</summary>
-    public ulong Floor { get; set; }
+    public ulong Watermark { get; set; }
 
     public int Count(long now) => Keys(now).Count();
 
@@ -41,7 +41,7 @@ internal sealed class StoreModel
         ulong version = entry.Options.Version;
         if (!Holds(options, version, winsTie: true)) return new(WriteStatus.ConditionFailed, version);
         _entries.Remove(key);
-        Bury(key, options, now);
+        AddTombstone(key, options, now);
         return new(WriteStatus.Removed, 0);
     }
 
@@ -74,8 +74,8 @@ internal sealed class StoreModel
     private WriteResult? Refusal(string key, WriteOptions options, long now, ModelEntry? entry, bool winsTie)
     {
         ulong version = entry?.Options.Version ?? 0;
-        ulong floor = entry is null && Floor >= options.ExpectedVersion ? Floor : 0;
-        ulong bar = Math.Max(floor, entry is not null ? 0 : Find(_tombstones, key, now)?.Options.Version ?? 0);
+        ulong watermark = entry is null && Watermark >= options.ExpectedVersion ? Watermark : 0;
+        ulong bar = Math.Max(watermark, entry is not null ? 0 : Find(_tombstones, key, now)?.Options.Version ?? 0);
         if (options.When == Condition.IfNewer && bar > 0 && options.Version <= bar)
         {
             return new(WriteStatus.ConditionFailed, Math.Max(bar, version));
@@ -93,11 +93,11 @@ internal sealed class StoreModel
             return new(WriteStatus.ConditionFailed, buried);
         }
 
-        if (options.When is not (Condition.IfPresent or Condition.IfVersion)) Bury(key, options, now);
+        if (options.When is not (Condition.IfPresent or Condition.IfVersion)) AddTombstone(key, options, now);
         return new(WriteStatus.NotFound, options.When == Condition.IfNewer && options.Version == buried ? buried : 0);
     }
 
-    private void Bury(string key, WriteOptions options, long now)
+    private void AddTombstone(string key, WriteOptions options, long now)
     {
         if (options.Version == 0 || options.ExpiresAt <= now) return;
         if (Find(_tombstones, key, now)?.Options is { } there

@@ -105,7 +105,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_OnATombstoneBelowTheFloor_ExtendsItLikeAnyOther()
+    public void Remove_OnATombstoneBelowTheWatermark_ExtendsItLikeAnyOther()
     {
         EntryStore store = Create();
         store.Delete("key", Removal);
@@ -117,7 +117,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_WithTombstones_TellsWhichTheyAre()
+    public void Scan_WithTombstones_MarksThem()
     {
         EntryStore store = Create();
         store.Put("here", "value", new WriteOptions(3));
@@ -132,7 +132,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_MoreThanTombstonesMayTake_RaisesTheFloorToTheOldest()
+    public void Remove_MoreThanTombstonesMayTake_RaisesTheWatermarkToTheOldest()
     {
         EntryStore store = Create(Budget);
         const int Count = 5000;
@@ -142,16 +142,16 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         s.TombstonesDroppedEarly.ShouldBeGreaterThan(0);
         (s.Tombstones + s.TombstonesDroppedEarly).ShouldBe(Count);
         store.CheckConsistency().ShouldBeEmpty();
-        ulong floor = store.GetWatermark(0);
-        floor.ShouldBeInRange(1UL, (ulong)Count - 1);
-        var newer = new WriteOptions(floor, When: Condition.IfNewer);
-        store.Put("other", "value", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, floor));
-        store.Put("other", "value", newer with { Version = floor + 1 }).Status.ShouldBe(WriteStatus.Stored);
+        ulong watermark = store.GetWatermark(0);
+        watermark.ShouldBeInRange(1UL, (ulong)Count - 1);
+        var newer = new WriteOptions(watermark, When: Condition.IfNewer);
+        store.Put("other", "value", newer).ShouldBe(new WriteResult(WriteStatus.ConditionFailed, watermark));
+        store.Put("other", "value", newer with { Version = watermark + 1 }).Status.ShouldBe(WriteStatus.Stored);
         store.Put("another", "value", new WriteOptions(1)).Status.ShouldBe(WriteStatus.Stored);
     }
 
     [Fact]
-    public void Remove_KeyThatIsTooLongForATombstone_RaisesTheFloorAtOnce()
+    public void Remove_KeyThatIsTooLongForATombstone_RaisesTheWatermarkAtOnce()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 100; i++) store.Put($"key{i}", "value");
@@ -183,7 +183,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void RaiseFloor_LowerThanItIs_ChangesNothing()
+    public void RaiseWatermark_LowerThanItIs_ChangesNothing()
     {
         EntryStore store = Create();
         store.RaiseWatermark(0, 7);
@@ -195,7 +195,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void RaiseFloor_EntriesBelow_StayAndMayBeReplacedOrRemoved()
+    public void RaiseWatermark_EntriesBelow_StayAndMayBeReplacedOrRemoved()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(5));
@@ -212,7 +212,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(7, WriteStatus.ConditionFailed)]
     [InlineData(8, WriteStatus.Stored)]
-    internal void Write_BelowTheFloor_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
+    internal void Write_BelowTheWatermark_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
     {
         EntryStore store = Create();
         store.RaiseWatermark(0, 7);
@@ -222,7 +222,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void FloorOf_SeveralFloors_RaisesThatOfTheKeyAlone()
+    public void WatermarkSelector_SeveralWatermarks_RaisesThatOfTheKeyAlone()
     {
         EntryStore store = Create(new StoreOptions
         {

@@ -8,7 +8,7 @@ public enum OperationKind
     Lend,
     Remove,
     Expire,
-    RaiseFloor,
+    RaiseWatermark,
     Tick,
     Scan,
 }

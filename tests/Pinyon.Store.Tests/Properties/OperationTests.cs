@@ -22,7 +22,7 @@ public sealed class OperationTests
 
     [Theory]
     [MemberData(nameof(Stores))]
-    public void Operations_RoomEnough_AgreeWithAPlainDictionary(EvictionPolicyKind policy, int shards)
+    public void Operations_CapacityEnough_AgreeWithAPlainDictionary(EvictionPolicyKind policy, int shards)
     {
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = policy };
         Prop.ForAll(StoreOperationsArbitrary.Make(), operations => Run(options, shards, operations))

@@ -49,10 +49,10 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
                 store.Put(Name, Value, options, now).ShouldBe(model.Write(Name, Value, options, now));
                 break;
             case OperationKind.WriteDraft:
-                WriteDraft(store, in options, now).ShouldBe(model.Write(Name, Value, options, now));
+                WriteUncommitted(store, in options, now).ShouldBe(model.Write(Name, Value, options, now));
                 break;
             case OperationKind.Lend:
-                Lend(store, now).ShouldBe(model.Read(Name, now));
+                PinEntry(store, now).ShouldBe(model.Read(Name, now));
                 break;
             case OperationKind.Remove:
                 store.Delete(Name, options, now).ShouldBe(model.Remove(Name, options, now));
@@ -60,10 +60,10 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
             case OperationKind.Expire:
                 store.Renew(Name, options, now).ShouldBe(model.Expire(Name, options, now));
                 break;
-            case OperationKind.RaiseFloor:
+            case OperationKind.RaiseWatermark:
                 ulong version = options.Version / 3;
                 store.RaiseWatermark(0, version);
-                model.Floor = Math.Max(model.Floor, version);
+                model.Watermark = Math.Max(model.Watermark, version);
                 break;
             case OperationKind.Tick:
                 store.RemoveExpired(now, Length);
@@ -76,16 +76,16 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
         }
     }
 
-    private WriteResult WriteDraft(EntryStore store, in WriteOptions options, long now)
+    private WriteResult WriteUncommitted(EntryStore store, in WriteOptions options, long now)
     {
         store.BeginWrite(new EntryKey(Name.Bytes()), Length, now, out UncommittedEntry? begun)
             .ShouldBe(BeginWriteStatus.Started);
-        using UncommittedEntry draft = begun!;
-        draft.Append(Value.Bytes());
-        return store.Write(draft, in options, now);
+        using UncommittedEntry uncommitted = begun!;
+        uncommitted.Append(Value.Bytes());
+        return store.Write(uncommitted, in options, now);
     }
 
-    private string? Lend(EntryStore store, long now)
+    private string? PinEntry(EntryStore store, long now)
     {
         if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? lent)) return null;
         using EntryPin pin = lent;

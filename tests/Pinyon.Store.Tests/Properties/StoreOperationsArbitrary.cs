@@ -6,10 +6,10 @@ namespace Pinyon.Store.Tests.Properties;
 /// <summary>Generates random lists of operations, and shrinks a list by removing operations.</summary>
 internal static class StoreOperationsArbitrary
 {
-    private const int Longest = 150;
+    private const int MaxLength = 150;
 
     public static Arbitrary<StoreOperation[]> Make() => Arb.From(
-        Gen.Choose(1, Longest).SelectMany(length => Any.ArrayOf(length)), Shrink);
+        Gen.Choose(1, MaxLength).SelectMany(length => Any.ArrayOf(length)), Shrink);
 
     private static Gen<StoreOperation> Any => Gen.Choose(0, int.MaxValue - 1).Select(StoreOperation.Of);
 

@@ -37,7 +37,7 @@ public sealed class ReferenceCachesTests
     {
         Trace trace = TraceFolder.Trace(name);
         using ITracedCache cache = make(trace.Unique);
-        int misses = trace.Keys.Index().Count(request => !cache.Ask(request.Item, request.Index));
+        int misses = trace.Keys.Index().Count(request => !cache.Access(request.Item, request.Index));
         return (double)misses / trace.Keys.Length;
     }
 }

@@ -23,7 +23,7 @@ public sealed class StreamsTests
             Seed = 1,
         };
 
-        StreamFigure figure = new StreamsRun(options).Figures().ShouldHaveSingleItem();
+        StreamResult figure = new StreamsRun(options).GetResults().ShouldHaveSingleItem();
 
         figure.Policy.ShouldBeLessThan(figure.Best * 1.1, figure.ToString());
     }
@@ -31,10 +31,10 @@ public sealed class StreamsTests
     [Fact]
     public void Make_SameSeed_SameRequests()
     {
-        uint[] keys = StreamKinds.Make("phase-mixed", 100, seed: 7).Keys;
+        uint[] keys = StreamKinds.Create("phase-mixed", 100, seed: 7).Keys;
 
-        StreamKinds.Make("phase-mixed", 100, seed: 7).Keys.ShouldBe(keys);
-        StreamKinds.Make("phase-mixed", 100, seed: 8).Keys.ShouldNotBe(keys);
+        StreamKinds.Create("phase-mixed", 100, seed: 7).Keys.ShouldBe(keys);
+        StreamKinds.Create("phase-mixed", 100, seed: 8).Keys.ShouldNotBe(keys);
     }
 
     [Fact]

@@ -7,7 +7,7 @@ public sealed class HotKeySketchTests
     private readonly HotKeySketch _sketch = new();
 
     [Fact]
-    public void Top_OfASkewedStream_IsItsHottestKeysInOrder()
+    public void GetTop_OfASkewedStream_IsItsHottestKeysInOrder()
     {
         // Key k is read 1/k as often as key 1, among 20,000 keys: the classic skew.
         const int seed = 7;
@@ -29,7 +29,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Top_OfASteadyStream_TellsReadsPerSecond()
+    public void GetTop_OfASteadyStream_ReturnsReadsPerSecond()
     {
         for (int second = 1; second <= 120; second++)
         {
@@ -47,7 +47,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Top_AfterTheLoadMoved_IsTheNewOne()
+    public void GetTop_AfterTheLoadMoved_IsTheNewOne()
     {
         for (int i = 0; i < 10_000; i++)
         {
@@ -64,7 +64,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Top_OfAStreamInWhichNoKeyComesTwice_IsNobody()
+    public void GetTop_OfAStreamInWhichNoKeyComesTwice_IsEmpty()
     {
         for (uint key = 1; key <= 10_000; key++)
         {
@@ -75,7 +75,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Touch_OfAnEntryThatMoved_KnowsItsNewPlace()
+    public void Touch_OfAnEntryThatMoved_UsesItsNewAddress()
     {
         _sketch.RecordReads(1, 10);
         _sketch.RecordReads(1, 20);

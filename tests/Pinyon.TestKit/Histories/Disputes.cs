@@ -27,7 +27,7 @@ internal static class Disputes
             .Where(change => change.Kind is OperationKind.Change
                 && operations.Any(operation => operation.IsRelative && Overlap(operation, change)))
             .Select(change => change.Start.Order).DefaultIfEmpty(long.MaxValue).Min();
-        if (end < long.MaxValue) operations = OffendingWindow.Until(operations, end - 1);
+        if (end < long.MaxValue) operations = CounterexampleFinder.Until(operations, end - 1);
 
         Operation[] changes = [.. operations.Where(operation => operation.Kind is OperationKind.Change)];
         return changes.Length == 0

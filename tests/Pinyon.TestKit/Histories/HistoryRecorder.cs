@@ -39,7 +39,7 @@ internal sealed class HistoryRecorder(TimeProvider time)
             Operation[] operations = Disputes.Relax([.. queue]);
             if (!consistency.Allows(operations))
             {
-                throw new HistoryException(key, consistency, OffendingWindow.Find(operations, consistency));
+                throw new HistoryException(key, consistency, CounterexampleFinder.Find(operations, consistency));
             }
         }
     }

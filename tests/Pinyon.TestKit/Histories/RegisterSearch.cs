@@ -38,7 +38,7 @@ internal sealed class RegisterSearch
     {
         _mayLose = mayLose;
         _operations = [.. operations
-            .Where(operation => IsTold(operation, mayLose))
+            .Where(operation => IsInformative(operation, mayLose))
             .OrderBy(operation => operation.Start.Order)];
         _versionsAgree = _operations.All(LearnVersion);
     }
@@ -79,7 +79,7 @@ internal sealed class RegisterSearch
 
     private static bool IsGet(Operation operation) => operation.Kind is OperationKind.Get;
 
-    private static bool IsTold(Operation operation, bool mayLose) => IsGet(operation)
+    private static bool IsInformative(Operation operation, bool mayLose) => IsGet(operation)
         ? operation.Outcome is OperationOutcome.Acknowledged && (operation.Value is not null || !mayLose)
         : operation.Outcome is not OperationOutcome.Failed && operation.Kind is not OperationKind.Expire;
 

@@ -17,12 +17,12 @@ internal static class TimeDiagram
         long[] moments = [.. operations
             .SelectMany(operation => (long[])[operation.Start.Order, operation.End.Order])
             .Distinct().Order()];
-        int words = operations.Max(operation => WordsOf(operation).Length);
+        int labels = operations.Max(operation => Describe(operation).Length);
         int clients = operations.Max(operation => operation.Client.Length);
         var text = new StringBuilder();
         foreach (Operation operation in operations.OrderBy(operation => operation.Start.Order))
         {
-            text.Append(WordsOf(operation).PadRight(words + 2))
+            text.Append(Describe(operation).PadRight(labels + 2))
                 .Append(LineOf(operation, moments).PadRight(moments.Length * ColumnWidth))
                 .Append(operation.Client.PadRight(clients + 2))
                 .AppendLine(FiguresOf(operation));
@@ -31,21 +31,21 @@ internal static class TimeDiagram
         return text.ToString();
     }
 
-    private static string WordsOf(Operation operation) => operation.Kind switch
+    private static string Describe(Operation operation) => operation.Kind switch
     {
         OperationKind.Get => $"get → {operation.Value?.ToString() ?? "nothing"}",
         OperationKind.Set => $"set {operation.Value}",
         OperationKind.Load => $"load {operation.Value}",
-        OperationKind.Increment => $"add {operation.Argument} → {Told(operation, operation.Value)}",
-        OperationKind.Append => $"append {operation.Argument} → {Told(operation, operation.Length)} digits",
-        OperationKind.GetAndSet => $"swap {operation.Value} → {Told(operation, operation.Before)}",
-        OperationKind.GetAndRemove => $"take → {Told(operation, operation.Before)}",
+        OperationKind.Increment => $"add {operation.Argument} → {FormatResult(operation, operation.Value)}",
+        OperationKind.Append => $"append {operation.Argument} → {FormatResult(operation, operation.Length)} digits",
+        OperationKind.GetAndSet => $"swap {operation.Value} → {FormatResult(operation, operation.Before)}",
+        OperationKind.GetAndRemove => $"take → {FormatResult(operation, operation.Before)}",
         OperationKind.Expire => $"expire in {operation.Argument} ms",
         OperationKind.Change => "owner changes",
         _ => "delete",
     };
 
-    private static string Told(Operation operation, long? answer) =>
+    private static string FormatResult(Operation operation, long? answer) =>
         operation.IsCertain ? answer?.ToString() ?? "nothing" : "?";
 
     private static string LineOf(Operation operation, long[] moments)

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Pinyon.TestKit.Network;
 
 /// <summary>The messages of one direction of a bulk call, serialized with the production marshallers.</summary>
-internal sealed class BulkMessages<T>(Way<BulkPart> way, Marshaller<T> marshaller)
+internal sealed class BulkMessages<T>(SimulatedChannel<BulkPart> channel, Marshaller<T> marshaller)
     : IAsyncStreamReader<T>, IClientStreamWriter<T>, IServerStreamWriter<T>
     where T : class
 {
@@ -18,8 +18,8 @@ internal sealed class BulkMessages<T>(Way<BulkPart> way, Marshaller<T> marshalle
     {
         if (_last is null)
         {
-            bool isThere = await way.WaitAsync(cancellationToken);
-            if (!isThere || !way.TryTake(out BulkPart? part)) throw Closed();
+            bool isThere = await channel.WaitAsync(cancellationToken);
+            if (!isThere || !channel.TryTake(out BulkPart? part)) throw Closed();
             if (!part.IsLast)
             {
                 Current = marshaller.ContextualDeserializer(new Reading(part.Message));
@@ -36,7 +36,7 @@ internal sealed class BulkMessages<T>(Way<BulkPart> way, Marshaller<T> marshalle
     {
         var writing = new Writing();
         marshaller.ContextualSerializer(message, writing);
-        way.Send(new BulkPart(writing.Message));
+        channel.Send(new BulkPart(writing.Message));
         return Task.CompletedTask;
     }
 
@@ -48,12 +48,12 @@ internal sealed class BulkMessages<T>(Way<BulkPart> way, Marshaller<T> marshalle
 
     public Task CompleteAsync()
     {
-        way.Send(BulkPart.Last);
+        channel.Send(BulkPart.Last);
         return Task.CompletedTask;
     }
 
     private RpcException Closed() =>
-        new(new Status(StatusCode.Unavailable, "", way.Fault ?? new IOException("the connection was closed")));
+        new(new Status(StatusCode.Unavailable, "", channel.Fault ?? new IOException("the connection was closed")));
 
     private sealed class Writing : SerializationContext
     {

@@ -3,7 +3,7 @@ namespace Pinyon.TestKit.Network;
 /// <summary>One end of an in-memory connection. Written bytes arrive at the other end after a latency.</summary>
 /// <param name="arriving">The channel from the other end.</param>
 /// <param name="leaving">The channel to the other end.</param>
-internal sealed class InMemoryConnection(Way<byte[]> arriving, Way<byte[]> leaving) : Stream
+internal sealed class InMemoryConnection(SimulatedChannel<byte[]> arriving, SimulatedChannel<byte[]> leaving) : Stream
 {
     private ReadOnlyMemory<byte> _here;
 
@@ -31,7 +31,7 @@ internal sealed class InMemoryConnection(Way<byte[]> arriving, Way<byte[]> leavi
     /// <summary>Creates both ends of a connection.</summary>
     public static (InMemoryConnection One, InMemoryConnection Other) Make(TimeProvider time, TimeSpan latency)
     {
-        var (there, back) = (new Way<byte[]>(time, () => latency), new Way<byte[]>(time, () => latency));
+        var (there, back) = (new SimulatedChannel<byte[]>(time, () => latency), new SimulatedChannel<byte[]>(time, () => latency));
         return (new InMemoryConnection(back, there), new InMemoryConnection(there, back));
     }
 

@@ -12,21 +12,21 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions call)
     {
-        (Way<BulkPart> there, Way<BulkPart> back) = network.Call(from, to, options, (service, read, write) =>
+        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) = network.Call(from, to, options, (service, read, write) =>
             ServeAsync(read, write, call, context => service.HandleCallAsync(Chunks(read), Chunks(write), context)));
         return new AsyncDuplexStreamingCall<TRequest, TResponse>(
-            new BulkMessages<TRequest>(there, method.RequestMarshaller),
-            new BulkMessages<TResponse>(back, method.ResponseMarshaller),
+            new BulkMessages<TRequest>(requests, method.RequestMarshaller),
+            new BulkMessages<TResponse>(replies, method.ResponseMarshaller),
             Task.FromResult(Metadata.Empty),
             static () => Status.DefaultSuccess,
             static () => Metadata.Empty,
-            () => End(there, back));
+            () => End(requests, replies));
     }
 
     public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions call, TRequest request)
     {
-        (Way<BulkPart> there, Way<BulkPart> back) = network.Call(from, to, options, (service, read, write) =>
+        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) = network.Call(from, to, options, (service, read, write) =>
             ServeAsync(read, write, call, async context =>
             {
                 var tickets = new BulkMessages<Ticket>(read, BulkMethods.Fetch.RequestMarshaller);
@@ -35,13 +35,13 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
                     await service.FetchAsync(tickets.Current, Chunks(write), context);
                 }
             }));
-        _ = new BulkMessages<TRequest>(there, method.RequestMarshaller).WriteAsync(request);
+        _ = new BulkMessages<TRequest>(requests, method.RequestMarshaller).WriteAsync(request);
         return new AsyncServerStreamingCall<TResponse>(
-            new BulkMessages<TResponse>(back, method.ResponseMarshaller),
+            new BulkMessages<TResponse>(replies, method.ResponseMarshaller),
             Task.FromResult(Metadata.Empty),
             static () => Status.DefaultSuccess,
             static () => Metadata.Empty,
-            () => End(there, back));
+            () => End(requests, replies));
     }
 
     public override TResponse BlockingUnaryCall<TRequest, TResponse>(
@@ -56,19 +56,19 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
         Method<TRequest, TResponse> method, string? host, CallOptions call) =>
         throw new NotSupportedException();
 
-    private static BulkMessages<Chunk> Chunks(Way<BulkPart> way) => new(way, Chunk.Marshaller);
+    private static BulkMessages<Chunk> Chunks(SimulatedChannel<BulkPart> channel) => new(channel, Chunk.Marshaller);
 
     /// <summary>
     /// Ends a call at the client. The service sees the end after the messages that were already sent.
     /// </summary>
-    private static void End(Way<BulkPart> there, Way<BulkPart> back)
+    private static void End(SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies)
     {
-        there.End();
-        back.Break();
+        requests.End();
+        replies.Break();
     }
 
     private static async Task ServeAsync(
-        Way<BulkPart> read, Way<BulkPart> write, CallOptions call, Func<ServerCallContext, Task> answer)
+        SimulatedChannel<BulkPart> read, SimulatedChannel<BulkPart> write, CallOptions call, Func<ServerCallContext, Task> answer)
     {
         var leaving = new CancellationTokenSource();
         read.Ended = leaving.Cancel;

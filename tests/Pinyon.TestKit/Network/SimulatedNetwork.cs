@@ -26,12 +26,12 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     /// The silence after which a bulk connection is closed. HTTP/2 pings after one second and closes the connection
     /// after another.
     /// </summary>
-    private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<HostPort, Port> _ports = [];
     private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
-    private readonly List<(HostPort From, HostPort To, IWay Way)> _ways = [];
+    private readonly List<(HostPort From, HostPort To, ISimulatedChannel Way)> _channels = [];
 
     /// <summary>The number of message parts that were sent.</summary>
     public long Sent { get; private set; }
@@ -68,9 +68,9 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void SetLink(Member from, Member to, InProcessLinkState link)
     {
         _links[(from.Address, to.Address)] = link;
-        foreach ((HostPort start, HostPort end, IWay way) in _ways.ToArray())
+        foreach ((HostPort start, HostPort end, ISimulatedChannel channel) in _channels.ToArray())
         {
-            if (start == from.Address && end == to.Address) way.IsOpen = link is InProcessLinkState.Up;
+            if (start == from.Address && end == to.Address) channel.IsOpen = link is InProcessLinkState.Up;
         }
     }
 
@@ -83,17 +83,17 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public async Task<Stream> ConnectAsync(Member from, Member to, PeeringOptions options)
     {
         Port port = await ReachAsync(from, to, options);
-        (Way<byte[]> there, Way<byte[]> back) = Open<byte[]>(from, to);
-        _ = InMemoryLane.ServeAsync(port.Lanes, new InMemoryConnection(there, back));
+        (SimulatedChannel<byte[]> there, SimulatedChannel<byte[]> back) = Open<byte[]>(from, to);
+        _ = InMemoryConnectionDriver.ServeAsync(port.PeerPort, new InMemoryConnection(there, back));
         return new InMemoryConnection(back, there);
     }
 
     /// <summary>Starts a bulk call, which the member serves once it is reached.</summary>
     /// <returns>The channels for requests and replies.</returns>
-    public (Way<BulkPart> There, Way<BulkPart> Back) Call(
-        Member from, Member to, PeeringOptions options, Func<BulkService, Way<BulkPart>, Way<BulkPart>, Task> serve)
+    public (SimulatedChannel<BulkPart> There, SimulatedChannel<BulkPart> Back) Call(
+        Member from, Member to, PeeringOptions options, Func<BulkService, SimulatedChannel<BulkPart>, SimulatedChannel<BulkPart>, Task> serve)
     {
-        (Way<BulkPart> there, Way<BulkPart> back) = Open<BulkPart>(from, to);
+        (SimulatedChannel<BulkPart> there, SimulatedChannel<BulkPart> back) = Open<BulkPart>(from, to);
         _ = ServeAsync();
         return (there, back);
 
@@ -130,16 +130,16 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private InProcessLinkState LinkBetween(Member from, Member to) =>
         _links.GetValueOrDefault((from.Address, to.Address));
 
-    private (Way<T> There, Way<T> Back) Open<T>(Member from, Member to)
+    private (SimulatedChannel<T> There, SimulatedChannel<T> Back) Open<T>(Member from, Member to)
     {
-        _ways.RemoveAll(static each => each.Way.IsOver);
+        _channels.RemoveAll(static each => each.Way.IsOver);
         return (Make(from, to), Make(to, from));
 
-        Way<T> Make(Member start, Member end)
+        SimulatedChannel<T> Make(Member start, Member end)
         {
-            var way = new Way<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
-            _ways.Add((start.Address, end.Address, way));
-            return way;
+            var channel = new SimulatedChannel<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
+            _channels.Add((start.Address, end.Address, channel));
+            return channel;
         }
     }
 
@@ -150,12 +150,12 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     }
 
     /// <summary>Breaks a call's connection when its link stays cut for too long.</summary>
-    private async Task WatchAsync(Way<BulkPart> there, Way<BulkPart> back)
+    private async Task WatchAsync(SimulatedChannel<BulkPart> there, SimulatedChannel<BulkPart> back)
     {
-        for (TimeSpan silent = default; !back.IsOver && silent < LongestSilence;)
+        for (TimeSpan silent = default; !back.IsOver && silent < KeepAliveTimeout;)
         {
-            await Task.Delay(LongestSilence / 4, time);
-            silent = there.IsOpen && back.IsOpen ? default : silent + (LongestSilence / 4);
+            await Task.Delay(KeepAliveTimeout / 4, time);
+            silent = there.IsOpen && back.IsOpen ? default : silent + (KeepAliveTimeout / 4);
         }
 
         if (back.IsOver) return;
@@ -165,12 +165,12 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
 
     private void BreakAll(Func<HostPort, HostPort, bool> isBroken)
     {
-        foreach ((HostPort from, HostPort to, IWay way) in _ways.ToArray())
+        foreach ((HostPort from, HostPort to, ISimulatedChannel channel) in _channels.ToArray())
         {
-            if (isBroken(from, to)) way.Break();
+            if (isBroken(from, to)) channel.Break();
         }
     }
 
     /// <summary>The peer port of a process.</summary>
-    private sealed record Port(PeerPortContext Lanes, BulkService Bulk);
+    private sealed record Port(PeerPortContext PeerPort, BulkService Bulk);
 }

@@ -13,7 +13,7 @@ namespace Pinyon.TestKit.Network;
 internal sealed class SimulatedTransport(
     SimulatedNetwork network, Member self, PeeringOptions options, MessageBudgets budgets) : IPeerTransport
 {
-    private readonly PeerConnectionOptions _lanes = new()
+    private readonly PeerConnectionOptions _connectionOptions = new()
     {
         ConnectTimeout = options.ConnectTimeout,
         MaxMessageBytes = options.MaxMessageBytes,
@@ -27,22 +27,22 @@ internal sealed class SimulatedTransport(
         var calls = new SimulatedCalls(network, self, member, options);
         return new Peer(
             member,
-            _lanes,
-            lane => _ = CarryAsync(lane, member),
+            _connectionOptions,
+            connection => _ = CarryAsync(connection, member),
             new BulkClient(member, options, budgets, calls),
             observer,
             static _ => { });
     }
 
-    private async Task CarryAsync(ClientConnection lane, Member member)
+    private async Task CarryAsync(ClientConnection connection, Member member)
     {
         try
         {
-            await InMemoryLane.CarryAsync(lane, await network.ConnectAsync(self, member, options));
+            await InMemoryConnectionDriver.RunClientAsync(connection, await network.ConnectAsync(self, member, options));
         }
         catch (Exception fault)
         {
-            lane.Close(fault);
+            connection.Close(fault);
         }
     }
 }

@@ -8,7 +8,7 @@ namespace Pinyon.TestKit.Processes;
 /// <summary>A cluster whose nodes run as separate processes.</summary>
 internal sealed class LocalCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private readonly HttpClient _client;
 
@@ -113,7 +113,7 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>
     /// Returns the index of the node that stores a key. Removes the key to see which node's entry count drops.
     /// </summary>
-    public async Task<int> HolderAsync(string key)
+    public async Task<int> FindOwnerAsync(string key)
     {
         for (int i = 0; i < Nodes.Count; i++)
         {
@@ -135,9 +135,9 @@ internal sealed class LocalCluster : IAsyncDisposable
         long start = TimeProvider.System.GetTimestamp();
         while (!await holds())
         {
-            if (TimeProvider.System.GetElapsedTime(start) > Patience)
+            if (TimeProvider.System.GetElapsedTime(start) > WaitTimeout)
             {
-                Assert.Fail($"{node.Name} did not {what} within {Patience.TotalSeconds} s:\n{node.Process.Output}");
+                Assert.Fail($"{node.Name} did not {what} within {WaitTimeout.TotalSeconds} s:\n{node.Process.Output}");
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, TestContext.Current.CancellationToken);
@@ -146,8 +146,8 @@ internal sealed class LocalCluster : IAsyncDisposable
 
     private async Task<long> MovingAsync(ServerNode node)
     {
-        JsonElement handoff = (await StatisticsAsync(node)).GetProperty("node").GetProperty("migration");
-        return handoff.GetProperty("slotsImporting").GetInt64() + handoff.GetProperty("slotsMigrating").GetInt64();
+        JsonElement migration = (await StatisticsAsync(node)).GetProperty("node").GetProperty("migration");
+        return migration.GetProperty("slotsImporting").GetInt64() + migration.GetProperty("slotsMigrating").GetInt64();
     }
 
     private async Task<long> EntriesAsync(ServerNode node) =>

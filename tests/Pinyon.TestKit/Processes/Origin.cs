@@ -8,9 +8,9 @@ namespace Pinyon.TestKit.Processes;
 internal sealed class Origin : IAsyncDisposable
 {
     private readonly HttpListener _listener = new();
-    private readonly ConcurrentDictionary<string, int> _asked = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, int> _requestCounts = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _mayAnswer = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _isAsked = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _firstRequest = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _serving;
 
     public Origin()
@@ -25,10 +25,10 @@ internal sealed class Origin : IAsyncDisposable
     public string Address { get; }
 
     /// <summary>Completes when the first request has arrived.</summary>
-    public Task Asked => _isAsked.Task;
+    public Task FirstRequest => _firstRequest.Task;
 
     /// <summary>The number of requests for a path.</summary>
-    public int CountOf(string path) => _asked.GetValueOrDefault(path);
+    public int CountOf(string path) => _requestCounts.GetValueOrDefault(path);
 
     /// <summary>Releases all responses, which are held until this call.</summary>
     public void Answer() => _mayAnswer.TrySetResult();
@@ -57,8 +57,8 @@ internal sealed class Origin : IAsyncDisposable
     private async Task AnswerAsync(HttpListenerContext context)
     {
         string path = context.Request.RawUrl!;
-        _asked.AddOrUpdate(path, 1, (_, count) => count + 1);
-        _isAsked.TrySetResult();
+        _requestCounts.AddOrUpdate(path, 1, (_, count) => count + 1);
+        _firstRequest.TrySetResult();
         await _mayAnswer.Task;
         bool isThere = !path.Contains("missing", StringComparison.Ordinal);
         try

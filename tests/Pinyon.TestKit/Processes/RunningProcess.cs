@@ -20,7 +20,7 @@ internal sealed class RunningProcess : IAsyncDisposable
     }
 
     /// <summary>How long a test waits for an output line or for the process to exit.</summary>
-    public TimeSpan Patience { get; set; } = TimeSpan.FromSeconds(60);
+    public TimeSpan WaitTimeout { get; set; } = TimeSpan.FromSeconds(60);
 
     public int Id => _process.Id;
 
@@ -48,7 +48,7 @@ internal sealed class RunningProcess : IAsyncDisposable
     public async Task<string> LineAsync(string text, CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         while (true)
         {
             if (_lines.FirstOrDefault(line => line.Contains(text, StringComparison.Ordinal)) is { } found)
@@ -69,7 +69,7 @@ internal sealed class RunningProcess : IAsyncDisposable
     public async Task<int> ExitAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         await _process.WaitForExitAsync(limit.Token);
         return _process.ExitCode;
     }

@@ -13,7 +13,7 @@ namespace Pinyon.Tests.Cluster;
 public sealed class BrokenChangeTests
 {
     [Fact]
-    public void Observer_ThatThrowsOfAPublishedView_KeepsNothingElseFromHappening() => PublisherWorld.Run(async world =>
+    public void Observer_ThatThrowsAfterAViewIsPublished_DoesNotInterruptTheChange() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         MemberLink c = before.FindLink("c")!;
@@ -38,7 +38,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Observer_ThatThrowsOfAViewToCome_LeavesNoLinksBehindAndIsAskedAgain() => PublisherWorld.Run(
+    public void Observer_ThatThrowsBeforeAViewIsPublished_LeaksNoLinksAndIsCalledAgain() => PublisherWorld.Run(
         async world =>
         {
             int failures = 3;
@@ -60,7 +60,7 @@ public sealed class BrokenChangeTests
         });
 
     [Fact]
-    public void Transport_ThatMakesNoWayToAMember_LeavesNoLinksToTheOthersBehind() => PublisherWorld.Run(async world =>
+    public void Transport_ThatFailsToConnectToAMember_LeaksNoLinksToTheOthers() => PublisherWorld.Run(async world =>
     {
         world.Unreachable = "e";
 
@@ -75,7 +75,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Member_ThatMoves_IsDealtNothingAnew() => PublisherWorld.Run(async world =>
+    public void Member_WhoseAddressChanges_DoesNotRebuildTheSlotTable() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         before.Slots.Replicas(slot: 7, count: 2);
@@ -92,7 +92,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Dispose_WithASourceThatIgnoresItsToken_WaitsForAWhileAndPublishesNothingMore()
+    public void Dispose_WithAProviderThatIgnoresCancellation_TimesOutAndPublishesNothingMore()
     {
         PublisherWorld? ended = null;
         ClusterView? last = null;
@@ -117,7 +117,7 @@ public sealed class BrokenChangeTests
     }
 
     [Fact]
-    public void Node_WhoseLoggerThrows_FollowsChangesAndEnds()
+    public void Node_WhoseLoggerThrows_FollowsChangesAndStops()
     {
         var time = new ManualTimeProvider();
         VirtualTimeContext.Run(time, TimeSpan.FromHours(1), async () =>

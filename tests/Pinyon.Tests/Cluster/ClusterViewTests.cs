@@ -10,7 +10,7 @@ public sealed class ClusterViewTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(5)]
-    public void Sets_HaveTheSlotsForWhichTheViewSaysSo(int replicas) => PublisherWorld.Run(async world =>
+    public void SlotSets_OfAView_MatchItsSlotStates(int replicas) => PublisherWorld.Run(async world =>
     {
         await world.SetAsync(PublisherWorld.MembersOf("abcd"));
         ClusterView view = world.Views.Current;

@@ -10,7 +10,7 @@ public sealed class GrantedLeaseTests
     private readonly GrantedLease _lease = new("b", index: 0);
 
     [Fact]
-    public void Ask_WithinTheLease_RenewsTheSameNumber()
+    public void Request_WithinTheLease_RenewsTheSameNumber()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7).ShouldBe(new ReadLeaseGrant(7, 1000));
         _lease.GrantOrRenew(now: 5999, newNumber: 8).ShouldBe(new ReadLeaseGrant(7, 1000));
@@ -21,7 +21,7 @@ public sealed class GrantedLeaseTests
     [InlineData(6001, false)] // the lease expires a second after the reply, rounded up
     [InlineData(15_999, false)]
     [InlineData(16_001, true)]
-    public void Ask_AfterALeaseRanOut_IsBarredForTenSeconds(long now, bool isGranted)
+    public void Request_AfterALeaseExpired_IsRejectedForTenSeconds(long now, bool isGranted)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -35,7 +35,7 @@ public sealed class GrantedLeaseTests
     [InlineData(5000, true)]
     [InlineData(6000, true)]
     [InlineData(6001, false)]
-    public void IsHeld_FromAnswering_LastsTheWholeLeaseAndTheRoundingOfClocks(long now, bool isHeld)
+    public void IsHeld_FromTheReply_LastsTheWholeLeasePlusClockRounding(long now, bool isHeld)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -43,7 +43,7 @@ public sealed class GrantedLeaseTests
     }
 
     [Fact]
-    public void Stop_OfALease_IsNotRenewedAndGrantsNoCopiesUntilItIsOver()
+    public void Stop_OfALease_PreventsRenewalAndNearCacheGrantsUntilItExpires()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -57,7 +57,7 @@ public sealed class GrantedLeaseTests
     }
 
     [Fact]
-    public void Grants_OfSixtyFiveHolders_ShareAMarkAndAreFoundBothByIt()
+    public void Grants_ForSixtyFiveLeaseHolders_TwoShareAMarkAndBothAreFound()
     {
         var time = new ManualTimeProvider();
         var grants = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));

@@ -15,7 +15,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     private Func<IPeer> _connect = () => new NoTransport();
 
     [Fact]
-    public void Opened_FirstAnswerAfterTheHello_TellsInstanceAndVersionsAndMovesTheClock()
+    public void Opened_FirstReplyAfterTheHello_ReportsRunIdAndVersionsAndAdvancesTheClock()
     {
         NodeContext node = Links.NodeAt(_time);
         MemberLink link = Make(node);
@@ -30,7 +30,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public void Opened_MemberThatCameBack_TellsWhatItSaysNow()
+    public void Opened_ReconnectedMember_ReportsItsLatestHello()
     {
         Make(Links.NodeAt(_time));
         _connection.OnConnected(new PeerHello("b", 1, 0));
@@ -87,7 +87,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public void Hello_OfALink_IsThatOfThisNode()
+    public void Hello_OfALink_DescribesThisNode()
     {
         NodeContext node = Links.NodeAt(_time);
         node.Self = new Member("a", "a.test:1") { RunId = 9 };

@@ -21,7 +21,7 @@ public sealed class MissedClearTests
     [InlineData(false, 1)]
     [InlineData(true, 0)]
     [InlineData(true, 1)]
-    public async Task Owner_CutOffDuringAClear_DoesNotServeWhatWasCleared(bool isTag, int replicas)
+    public async Task Owner_CutOffDuringAClear_DoesNotServeClearedEntries(bool isTag, int replicas)
     {
         await using ReplicaCluster cluster = With(replicas);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -34,7 +34,7 @@ public sealed class MissedClearTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Replica_CutOffDuringAClear_DoesNotStandInWithWhatWasCleared(bool isTag)
+    public async Task Replica_CutOffDuringAClear_DoesNotServeClearedEntriesAsFallback(bool isTag)
     {
         await using ReplicaCluster cluster = With(replicas: 1);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -47,7 +47,7 @@ public sealed class MissedClearTests
     }
 
     [Fact]
-    public async Task Owner_ThatAsksFirst_LearnsItFromTheMemberThatItAsks()
+    public async Task Owner_ThatSendsTheFirstRequest_ReceivesTheMissedClearFromItsPeer()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -60,7 +60,7 @@ public sealed class MissedClearTests
     }
 
     [Fact]
-    public async Task Owner_CutOffDuringAClear_KeepsWhatWasWrittenThereLater()
+    public async Task Owner_CutOffDuringAClear_RetainsLaterWrites()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         cluster.Set(cluster.Owner, InProcessLinkState.Refused);
@@ -86,9 +86,9 @@ public sealed class MissedClearTests
         await ClearAsync(cluster, "a", isTag);
         await cluster.On("b").SetAsync(key, Tagged("new"), Cancellation);
 
-        foreach (GroupWatermarks floors in cluster["c"].Handler.Watermarks)
+        foreach (GroupWatermarks watermarks in cluster["c"].Handler.Watermarks)
         {
-            cluster["b"].Handler.OnWatermarksReceived(floors);
+            cluster["b"].Handler.OnWatermarksReceived(watermarks);
         }
 
         (await cluster.GetAsync("b", key)).ShouldBe("new");
@@ -98,7 +98,7 @@ public sealed class MissedClearTests
     [InlineData(ulong.MaxValue, 0UL, 0UL)]
     [InlineData(0UL, ulong.MaxValue, 0UL)]
     [InlineData(0UL, 0UL, ulong.MaxValue)]
-    public async Task Floor_MoreThanADayAhead_IsNotBelieved(ulong all, ulong otherTags, ulong tag)
+    public async Task Watermark_MoreThanADayAhead_IsIgnored(ulong all, ulong otherTags, ulong tag)
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         ulong hash = MemberHash.Of("tag"u8);

@@ -33,7 +33,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     public List<Member> Open { get; } = [];
 
     /// <summary>The notifications of the observer, each with the view that was published at that time.</summary>
-    public List<(string What, ulong Published)> Told { get; } = [];
+    public List<(string What, ulong Published)> Notifications { get; } = [];
 
     /// <summary>Called when the observer is notified that the view is about to change.</summary>
     public Action? OnChanging { get; set; }
@@ -42,7 +42,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     public Action? OnChanged { get; set; }
 
     /// <summary>The member that claims to own all slots. The other members do not reply.</summary>
-    public string? Holder { get; set; }
+    public string? OwnerOfAllSlots { get; set; }
 
     /// <summary>The member for which creating a connection throws.</summary>
     public string? Unreachable { get; set; }
@@ -87,27 +87,27 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     {
         if (member.Name == Unreachable) throw new InvalidOperationException("The member is unreachable.");
         Open.Add(member);
-        return new Way(this, member);
+        return new CountedPeer(this, member);
     }
 
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
         OnChanging?.Invoke();
-        Told.Add(("changing", Views.Current.RingChecksum));
+        Notifications.Add(("changing", Views.Current.RingChecksum));
     }
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         OnChanged?.Invoke();
-        Told.Add(("changed", Views.Current.RingChecksum));
+        Notifications.Add(("changed", Views.Current.RingChecksum));
     }
 
     public ValueTask DisposeAsync() => Views.DisposeAsync();
 
-    private sealed class Way(PublisherWorld world, Member member) : IPeer
+    private sealed class CountedPeer(PublisherWorld world, Member member) : IPeer
     {
         public ValueTask<PeerReply> SendAsync(
-            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) => member.Name == world.Holder
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) => member.Name == world.OwnerOfAllSlots
             ? ValueTask.FromResult(new PeerReply(0, 0, [new PeerResult(PeerStatus.Found, SlotSet.All.ToBytes())]))
             : throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 

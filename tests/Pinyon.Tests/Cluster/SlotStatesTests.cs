@@ -13,7 +13,7 @@ public sealed class SlotStatesTests
     [Theory]
     [InlineData(SlotState.Serving)]
     [InlineData(SlotState.Importing)]
-    internal void FirstView_HoldsOrAwaitsWhatTheTableSays(SlotState first)
+    internal void FirstView_ServesOrImportsTheSlotsAssignedByTheTable(SlotState first)
     {
         var states = new SlotStates(Two, Self, first);
 
@@ -24,7 +24,7 @@ public sealed class SlotStatesTests
     }
 
     [Fact]
-    public void Slots_GivenAway_NameTheirNextHolder()
+    public void Slots_ThatWereMigrated_NameTheirNewOwner()
     {
         var states = new SlotStates(Two, Self, SlotState.Serving);
         SlotSet some = SlotSet.All.Where(slot => slot % 3 == 0 && states.IsServing(slot));
@@ -38,7 +38,7 @@ public sealed class SlotStatesTests
     }
 
     [Fact]
-    public void Node_ThatIsNoMember_HoldsNothing()
+    public void Node_ThatIsNotAMember_OwnsNoSlots()
     {
         var states = new SlotStates(Two, self: -1, SlotState.Serving);
 

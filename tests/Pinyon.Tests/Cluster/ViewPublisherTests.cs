@@ -16,7 +16,7 @@ public sealed class ViewPublisherTests
             await world.SetAsync(PublisherWorld.MembersOf("abcd"));
 
             world.Names.ShouldBe("abcd");
-            world.Told.ShouldBe([("changing", before), ("changed", world.Views.Current.RingChecksum)]);
+            world.Notifications.ShouldBe([("changing", before), ("changed", world.Views.Current.RingChecksum)]);
         });
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class ViewPublisherTests
         await world.SetAsync(PublisherWorld.MembersOf("cba"));
 
         world.Views.Current.ShouldBeSameAs(before);
-        world.Told.ShouldBeEmpty();
+        world.Notifications.ShouldBeEmpty();
     });
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class ViewPublisherTests
 
         world.Views.Snapshot.Members[1].State.ShouldBe(MemberState.Suspect);
         world.Views.Current.ShouldBeSameAs(before);
-        world.Told.ShouldBeEmpty();
+        world.Notifications.ShouldBeEmpty();
     });
 
     [Fact]
@@ -77,12 +77,12 @@ public sealed class ViewPublisherTests
     [InlineData("b.test:7946", 7, false)]
     [InlineData("moved.test:7946", 0, false)]
     [InlineData("b.test:7946", 0, true)]
-    public void Link_OfAMemberWithAnotherInstanceOrAddress_IsAnother(string address, ulong instance, bool isSame) =>
+    public void Link_OfAMemberWithAnotherRunIdOrAddress_IsReplaced(string address, ulong runId, bool isSame) =>
         PublisherWorld.Run(async world =>
         {
             MemberLink before = world.Views.Current.FindLink("b")!;
             Member[] members = PublisherWorld.MembersOf("abc");
-            members[1] = new Member("b", address) { RunId = instance, Zone = "north" };
+            members[1] = new Member("b", address) { RunId = runId, Zone = "north" };
 
             await world.SetAsync(members);
 
@@ -93,7 +93,7 @@ public sealed class ViewPublisherTests
         });
 
     [Fact]
-    public void Link_OfAMemberThatLeft_IsClosedWhenNoRequestCanBeUnderWay() => PublisherWorld.Run(async world =>
+    public void Link_OfAMemberThatLeft_IsClosedWhenNoRequestCanBeInFlight() => PublisherWorld.Run(async world =>
     {
         MemberLink left = world.Views.Current.FindLink("c")!;
 
@@ -120,7 +120,7 @@ public sealed class ViewPublisherTests
         requestTimeout: TimeSpan.FromDays(2));
 
     [Fact]
-    public void Snapshot_WithoutThisNode_LeavesItWhatItHoldsAndAWayToEverybody() => PublisherWorld.Run(async world =>
+    public void Snapshot_WithoutThisNode_RetainsItsSlotsAndLinksToAllMembers() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         await world.SetAsync(PublisherWorld.MembersOf("bc"));
@@ -162,7 +162,7 @@ public sealed class ViewPublisherTests
         });
 
     [Fact]
-    public void Source_ThatThrows_IsCountedAndAskedAgainASecondLater() => PublisherWorld.Run(async world =>
+    public void Provider_ThatThrows_IsCountedAndRetriedASecondLater() => PublisherWorld.Run(async world =>
     {
         world.Source.Failures = 2;
         await EndWatchAsync(world);
@@ -191,7 +191,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Source_ThatYieldsNull_HasFailedAndIsAskedAgain() => PublisherWorld.Run(async world =>
+    public void Provider_ThatYieldsNull_CountsAsFailedAndIsRetried() => PublisherWorld.Run(async world =>
     {
         world.Source.NextIsNull = true;
         await world.SetAsync(PublisherWorld.MembersOf("ab"));
@@ -205,7 +205,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Dispose_ClosesTheLinksThatServeAndThoseThatWereRetired()
+    public void Dispose_WithActiveAndRetiredLinks_ClosesBoth()
     {
         PublisherWorld? ended = null;
 
@@ -245,7 +245,7 @@ public sealed class ViewPublisherTests
     [Fact]
     public void Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink() => PublisherWorld.Run(async world =>
     {
-        world.Holder = "d";
+        world.OwnerOfAllSlots = "d";
         for (int round = 0; round < 1000; round++)
         {
             await world.SetAsync([.. PublisherWorld.MembersOf("abc"), new Member("d", $"d{round}.test:7946")]);
@@ -255,7 +255,7 @@ public sealed class ViewPublisherTests
         await world.PassAsync(PublisherWorld.RequestTimeout);
 
         world.Open.Count(member => member.Name == "d").ShouldBe(1);
-        world.Holder = null;
+        world.OwnerOfAllSlots = null;
         await world.PassAsync(PublisherWorld.RequestTimeout);
         world.Views.RetiredLinkCount.ShouldBe(0, "it has no slots any more");
     });

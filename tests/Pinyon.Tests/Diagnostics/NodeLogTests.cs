@@ -62,7 +62,7 @@ public sealed class NodeLogTests
     [Theory]
     [InlineData(0)] // this node stops owning slots, as after JoinAsLiteMember
     [InlineData(1)]
-    public async Task Members_ThatRestartOrOwnNothing_AreNotGone(int weight)
+    public async Task Members_ThatRestartOrOwnNothing_AreNotLoggedAsGone(int weight)
     {
         var log = new RecordedLog();
         Member other = TestCluster.MemberNamed("b") with { RunId = 1 };
@@ -104,7 +104,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Trouble_OfASecond_IsLoggedInTheNext()
+    public async Task Problems_WithinOneSecond_AreLoggedInTheNext()
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -118,7 +118,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Trouble_OfEverySecond_IsLoggedOnceAMinuteWithACount()
+    public async Task Problems_EverySecond_AreLoggedOnceAMinuteWithACount()
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -141,7 +141,7 @@ public sealed class NodeLogTests
     [Theory]
     [InlineData("a", "b")] // the caller
     [InlineData("b", "a")] // the callee
-    public async Task Members_WithOtherListsForMoreThan10Seconds_AreLoggedAndKnown(string name, string other)
+    public async Task RingMismatch_ForMoreThan10Seconds_IsLoggedAndReported(string name, string other)
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -151,16 +151,16 @@ public sealed class NodeLogTests
         CacheGroup asking = cluster["a"].GetGroup("default");
         CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].GetOwner(key).Name == "b");
 
-        for (int second = 0; second < 9; second++) await AskAsync();
+        for (int second = 0; second < 9; second++) await SendAsync();
         node.HasRingMismatch.ShouldBeFalse();
         log.Events.ShouldNotContain("10 RingMismatch");
-        for (int second = 0; second < 5; second++) await AskAsync();
+        for (int second = 0; second < 5; second++) await SendAsync();
         node.HasRingMismatch.ShouldBeTrue();
         log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
         for (int second = 0; second < 12; second++) PassASecond(cluster);
         node.HasRingMismatch.ShouldBeFalse();
 
-        async Task AskAsync()
+        async Task SendAsync()
         {
             await asking.GetIfPresentAsync(key, Token);
             PassASecond(cluster);
@@ -168,7 +168,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public void OtherRings_SeenAtEachOfManyChanges_AreNoLastingDisagreement()
+    public void RingMismatches_AtEachOfManyChanges_AreNotReportedAsLasting()
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 
@@ -181,7 +181,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public void OtherRings_SeenBrieflyEveryFewSeconds_AreNoLastingDisagreement()
+    public void RingMismatches_SeenBrieflyEveryFewSeconds_AreNotReportedAsLasting()
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 

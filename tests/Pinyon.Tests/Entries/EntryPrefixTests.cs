@@ -10,7 +10,7 @@ public sealed class EntryPrefixTests
     [InlineData(false, 5, 0, new string[0], 17)]
     [InlineData(false, 5, long.MaxValue, new[] { "tree", "" }, 17 + 1 + 5 + 1)]
     [InlineData(true, 0, 0, new[] { "a", "b", "c" }, 1 + 1 + 6)]
-    public void Prefix_BeforeAValue_ComesOffAgain(
+    public void Prefix_BeforeAValue_RoundTrips(
         bool isAbsent, long refreshAt, long expiresAt, string[] tags, int length)
     {
         var prefix = new EntryPrefix
@@ -31,7 +31,7 @@ public sealed class EntryPrefixTests
     }
 
     [Fact]
-    public void Prefix_WithTheLongestTags_ComesOffAgain()
+    public void Prefix_WithTheLongestTags_RoundTrips()
     {
         string[] tags = [.. Enumerable.Range(0, 16).Select(i => new string((char)('a' + i), 255))];
         var prefix = new EntryPrefix { Tags = TagList.Encode(tags) };

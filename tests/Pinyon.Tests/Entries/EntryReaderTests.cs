@@ -19,7 +19,7 @@ public sealed class EntryReaderTests : IDisposable
     [InlineData(0, 3000, 0, 1000)] // renewing the near-cache entry resets the time to idle
     [InlineData(60_001, 0, 5001, 5000)] // the refresh is due then
     [InlineData(60_001, 0, 1, 0)] // the entry is being reloaded
-    public void Copy_OfAnEntry_IsGoodForAsLongAsTheEntry(long expiresAt, long idle, long refreshAt, long expected)
+    public void NearCacheLifetime_OfAnEntry_DoesNotExceedTheEntrysLifetime(long expiresAt, long idle, long refreshAt, long expected)
     {
         // the monotonic time is 1
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
@@ -28,15 +28,15 @@ public sealed class EntryReaderTests : IDisposable
         byte[] value = prefix.IsNeeded ? prefix.Encode("v"u8) : "v"u8.ToArray();
         _store.Write(new EntryKey("k"u8), value, options, now: 1);
 
-        EntryLookupResult look = reader.Lookup("k");
+        EntryLookupResult lookup = reader.Lookup("k");
 
-        (look.State, look.NearCacheLifetime).ShouldBe((EntryState.Found, expected));
+        (lookup.State, lookup.NearCacheLifetime).ShouldBe((EntryState.Found, expected));
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Peek_OfALongValue_TellsAllButTheValueAndCopiesNone(bool isTagged)
+    public void Peek_OfALargeValue_ReturnsMetadataWithoutCopyingTheValue(bool isTagged)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 32 << 20 });
         var reader = new EntryReader(store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
@@ -48,14 +48,14 @@ public sealed class EntryReaderTests : IDisposable
         EntryLookupResult whole = reader.Lookup("k");
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        EntryLookupResult look = reader.Peek("k", out EntryMetadata kept);
+        EntryLookupResult lookup = reader.Peek("k", out EntryMetadata metadata);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         allocated.ShouldBeLessThan(8 << 10);
-        look.ShouldBe(whole with { Value = default });
-        (kept.Length, kept.TimeToIdle, kept.ExpiresAt, kept.RefreshAt)
+        lookup.ShouldBe(whole with { Value = default });
+        (metadata.Length, metadata.TimeToIdle, metadata.ExpiresAt, metadata.RefreshAt)
             .ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
-        kept.Tags.ToArray().ShouldBe(isTagged ? tags : []);
+        metadata.Tags.ToArray().ShouldBe(isTagged ? tags : []);
     }
 
     [Fact]
@@ -66,14 +66,14 @@ public sealed class EntryReaderTests : IDisposable
         byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9000, Tags = tags }.Encode(new byte[10_000]);
         _store.Write(new EntryKey("k"u8), stored, new WriteOptions(7) { IsMarked = true }, now: 1);
 
-        reader.Peek("k", out EntryMetadata kept);
+        reader.Peek("k", out EntryMetadata metadata);
 
-        kept.Tags.ToArray().ShouldBe(tags);
-        kept.Length.ShouldBe(10_000);
+        metadata.Tags.ToArray().ShouldBe(tags);
+        metadata.Length.ShouldBe(10_000);
     }
 
     [Fact]
-    public void Look_LongerThanAskedFor_IsNotRead()
+    public void Lookup_ValueAboveTheRequestedLength_IsNotRead()
     {
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         _store.Write(new EntryKey("k"u8), "value"u8, new WriteOptions(7), now: 1);

@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Entries;
 public sealed class JitterTests
 {
     [Fact]
-    public void Shorten_ManyTimes_SpreadsOverTheWholePartAndNoFurther()
+    public void Shorten_ManyTimes_SpreadsOverExactlyTheJitterRange()
     {
         var jitter = new Jitter(0.10, seed: 7);
 
@@ -34,7 +34,7 @@ public sealed class JitterTests
     [InlineData(0, 0)]
     [InlineData(1, 1)]
     [InlineData(2, 2)]
-    public void Shorten_OfAlmostNothing_LeavesSomething(long time, long expected) =>
+    public void Shorten_TinyDuration_StaysPositive(long time, long expected) =>
         new Jitter(0.10, seed: 1).Shorten(time).ShouldBe(expected);
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class DifferentViewsTests
     [InlineData("abc")]
     [InlineData("bca")]
     [InlineData("cab")]
-    public void News_OfAJoin_ThatReachesOneMemberAfterTheOther_HidesNoWrite(string order) =>
+    public void Join_SeenByOneMemberAfterAnother_LosesNoWrite(string order) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Joined, "before");
@@ -34,7 +34,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_ThatBeganBeforeItsLostOwnerWasKnown_FindsTheStandIn() =>
+    public void Read_ThatBeganBeforeItsLostOwnerWasKnown_FindsTheFallback() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('b', Lost, "kept");
@@ -49,7 +49,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhoseMemberIsKilledAfterAnotherOneNamedIt_IsMadeAgain() =>
+    public void Write_WhoseMemberIsKilledAfterAnotherOneNamedIt_IsRetried() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster['a'].LeaveAsync();
@@ -67,7 +67,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhenTheMemberThatGotItsSlotHasGivenItOnAndIsLost_FindsTheOwner() =>
+    public void Write_WhenTheNewOwnerHasMigratedTheSlotAgainAndIsLost_FindsTheOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster['c'].Views.UpdateSlotStatesAsync(
@@ -80,7 +80,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Requests_OfANodeThatDoesNotKnowTheNewStandIn_AreMovedToIt() =>
+    public void Requests_OfANodeThatDoesNotKnowTheNewFallback_AreRedirectedToIt() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'), ("bc", 'b'), ("bcd", 'd'));
@@ -95,7 +95,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhoseMemberIsKilledBeforeThisNodeKnowsIt_IsMadeAgain() =>
+    public void Write_WhoseMemberIsKilledBeforeThisNodeKnowsIt_IsRetried() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -114,7 +114,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_ThatIsMovedToAnUnknownMemberAtItsSecondStep_FollowsIt() =>
+    public void Read_RedirectedToAnUnknownMemberAtItsSecondStep_FollowsTheRedirect() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'), ("bcd", 'd'));
@@ -130,7 +130,7 @@ public sealed class DifferentViewsTests
     [Theory]
     [InlineData("bc")]
     [InlineData("cb")]
-    public void Member_ThatIsTakenForDeadAndLives_LosesNothingAndReturns(string order) =>
+    public void Member_FalselyDeclaredDead_LosesNothingAndReturns(string order) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Lost, "before");
@@ -174,7 +174,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_AtTheNextOwnerBeforeItKnowsOfTheChange_IsAnsweredByTheHolder() =>
+    public void Read_AtThePendingOwnerBeforeItKnowsOfTheChange_IsServedByTheCurrentOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Lost, "value");

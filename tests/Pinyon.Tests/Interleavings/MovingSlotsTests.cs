@@ -18,7 +18,7 @@ public sealed class MovingSlotsTests
     });
 
     [Fact]
-    public void SecondJoin_BeforeTheFirstHandoffHasEnded_LosesNothing() =>
+    public void SecondJoin_BeforeTheFirstMigrationHasEnded_LosesNothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey twice = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'), ("abcde", 'e'));
@@ -50,7 +50,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Leave_DuringALoad_AnswersItsCallerAndKeepsWhatWasWrittenMeanwhile() =>
+    public void Leave_DuringALoad_ServesItsCallerAndRetainsConcurrentWrites() =>
         ChangingCluster.Run("abc", Loading, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -71,7 +71,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void NewHolder_KilledAndStartedAgainAtOnce_GetsEverythingBackFromItsReplica() =>
+    public void NewOwner_KilledAndRestartedImmediately_RecoversEverythingFromItsReplica() =>
         ChangingCluster.Run("bc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -89,7 +89,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Join_ThatAsksAgainAfterItGotItsSlots_TakesNothingBack() =>
+    public void Join_ThatRequestsItsSlotsAgainAfterImportingThem_UndoesNothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abd", 'd'));
@@ -118,7 +118,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Join_ThatLeavesAgainAtOnce_BringsBackWhatItGot() =>
+    public void Join_ThatLeavesAgainAtOnce_MigratesItsEntriesBack() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'));
@@ -145,7 +145,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Leave_WhileTheReplicaLeavesToo_KeepsWhatTheNextMemberGot() =>
+    public void Leave_WhileTheReplicaLeavesToo_RetainsTheEntriesSentToTheNextMember() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abcd", 'c'), ("abd", 'd'), ("ab", 'a'));
@@ -171,7 +171,7 @@ public sealed class MovingSlotsTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Restart_InPlace_BringsBackWhatItsStandInWroteAndRemoved(int replicas) =>
+    public void Restart_InPlace_ReceivesTheWritesAndRemovalsOfItsFallback(int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'a'), ("bc", 'b')).Take(2)];

@@ -12,7 +12,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public void Replica_ThatReturnsWithoutTheOwner_GetsWhatWasWrittenInPlaceOfBoth() => _cluster.Run(async () =>
+    public void Replica_ThatReturnsWithoutTheOwner_ReceivesTheWritesOfTheirFallback() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
@@ -26,7 +26,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void LongWrite_ThatAFrozenOwnerMayStillApply_IsNotMadeAgain() => _cluster.Run(async () =>
+    public void LargeWrite_ThatAFrozenOwnerMayStillApply_IsNotRetried() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Replica, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
@@ -37,7 +37,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Request_ThatOvertakesTheSlotOfALeavingMember_IsSentBack() => _cluster.Run(async () =>
+    public void Request_ThatOvertakesTheMigrationFromALeavingMember_IsRedirectedBack() => _cluster.Run(async () =>
     {
         PinyonNode next = _cluster[_cluster.Replica];
         next.View.FindLink(_cluster.Owner)!.IsLeaving = true;

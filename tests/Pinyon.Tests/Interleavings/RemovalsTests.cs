@@ -47,7 +47,7 @@ public sealed class RemovalsTests
     [InlineData("remove", 0)]
     [InlineData("remove", 1)]
     [InlineData("clear", 0)]
-    public void Member_ThatReturnsAfterATombstonesLife_BringsNothingBack(string removal, int replicas) =>
+    public void Member_ThatReturnsAfterTheTombstoneLifetime_ResurrectsNoKey(string removal, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.SetAsync('b', Key, "old");

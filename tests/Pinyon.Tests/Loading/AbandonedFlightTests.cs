@@ -27,7 +27,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Flight_ThatAllHaveLeft_IsNotJoined()
+    public async Task Flight_AbandonedByAllCallers_IsNotJoined()
     {
         (Call first, Task<CacheEntry?> wanted) = await LeaveAsync();
 
@@ -42,7 +42,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Flight_ThatAllHaveLeft_IsNotKept()
+    public async Task Flight_AbandonedByAllCallers_IsNotStored()
     {
         // A write can no longer find the flight to detach it. Here the written entry is gone again when the load
         // completes.
@@ -74,7 +74,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     }
 
     private Task<Call> NextCallAsync() =>
-        _calls.Reader.ReadAsync(Cancellation).AsTask().WaitAsync(ScriptedLoader.Patience, Cancellation);
+        _calls.Reader.ReadAsync(Cancellation).AsTask().WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
     private sealed record Call(IReadOnlyList<CacheKey> Keys, TaskCompletionSource<string> Text);
 }

@@ -80,7 +80,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task BatchLoader_ThatBringsTooFew_FailsTheWholeBatch()
+    public async Task BatchLoader_ThatReturnsTooFewResults_FailsTheWholeBatch()
     {
         await using var cluster = TestCluster.With(new GroupOptions
         {

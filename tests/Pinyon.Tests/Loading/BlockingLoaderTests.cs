@@ -33,7 +33,7 @@ public sealed class BlockingLoaderTests : IDisposable
         {
             await WhenBlockedAsync(loads);
 
-            await Task.Run(() => { }, Cancellation).WaitAsync(ScriptedLoader.Patience, Cancellation);
+            await Task.Run(() => { }, Cancellation).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
         }
         finally
         {
@@ -44,7 +44,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task BlockedLoader_WhoseCallerHasGivenUp_KeepsItsPlace()
+    public async Task BlockedLoader_WhoseCallerHasGivenUp_RetainsItsPermit()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(Block());
         await using var cluster = TestCluster.With(new GroupOptions
@@ -70,7 +70,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Loader_ThatWaitsForItsOwnAsynchronousPart_Ends()
+    public async Task Loader_ThatWaitsForItsOwnAsynchronousPart_Completes()
     {
         _mayGoOn.Set();
         _loader.Script = (_, _) => ValueTask.FromResult(AwaitAndBlockAsync().AsTask().GetAwaiter().GetResult());
@@ -83,7 +83,7 @@ public sealed class BlockingLoaderTests : IDisposable
 
         Task<CacheEntry?> asked = OwnerOf(cluster, "pine").GetAsync("pine", Cancellation).AsTask();
 
-        ScriptedLoader.TextOf(await asked.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("nut");
+        ScriptedLoader.TextOf(await asked.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("nut");
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class BlockingLoaderTests : IDisposable
             .Select(key => owner.GetAsync(key, Cancellation).AsTask())];
         try
         {
-            CacheEntry?[] others = await Task.WhenAll(asked[1..]).WaitAsync(ScriptedLoader.Patience, Cancellation);
+            CacheEntry?[] others = await Task.WhenAll(asked[1..]).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
             others.ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
             asked[0].IsCompleted.ShouldBeFalse();
@@ -113,7 +113,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Caller_ThatBlocksOnceItHasItsValue_TakesNoPlaceOfALoad()
+    public async Task Caller_ThatBlocksOnceItHasItsValue_HoldsNoLoadPermit()
     {
         _loader.Hold();
         await using var cluster = TestCluster.With(new GroupOptions
@@ -132,7 +132,7 @@ public sealed class BlockingLoaderTests : IDisposable
         try
         {
             CacheEntry? other = await owner.GetAsync("{t}2", Cancellation).AsTask()
-                .WaitAsync(ScriptedLoader.Patience, Cancellation);
+                .WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
             ScriptedLoader.TextOf(other).ShouldBe("nut");
             blocking.IsCompleted.ShouldBeFalse();
@@ -170,7 +170,7 @@ public sealed class BlockingLoaderTests : IDisposable
     private async Task WhenBlockedAsync(int count)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        limit.CancelAfter(ScriptedLoader.Patience);
+        limit.CancelAfter(ScriptedLoader.WaitTimeout);
         while (Volatile.Read(ref _blocked) < count)
         {
             limit.Token.ThrowIfCancellationRequested();

@@ -19,20 +19,20 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task SetRacingGet_IsWhatStays()
+    public async Task Set_DuringALoad_WinsOverTheLoadedValue()
     {
         Task<CacheEntry?> before = await BeginLoadAsync();
 
         await On('b').SetAsync("pine", new CacheValue("set"u8.ToArray()), Cancellation);
         _loader.Release(ScriptedLoader.Text("old"));
 
-        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("old");
+        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("old");
         ScriptedLoader.TextOf(await On('c').GetAsync("pine", Cancellation)).ShouldBe("set");
         _loader.Calls.Count.ShouldBe(1);
     }
 
     [Fact]
-    public async Task SetRacingGet_WhoseEntryHasEndedFirst_LetsNobodySeeTheOldValue()
+    public async Task Set_DuringALoadAndExpiredBeforeItCompletes_NeverExposesTheOldValue()
     {
         // Entry versions do not help here: the written entry is gone when the load completes.
         Task<CacheEntry?> before = await BeginLoadAsync();
@@ -44,17 +44,17 @@ public sealed class DetachedFlightTests : IAsyncDisposable
         await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("old"));
 
-        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("old");
+        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("old");
         (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Release(ScriptedLoader.Text("new"));
-        ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("new");
+        ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("new");
     }
 
     [Theory]
     [InlineData("remove")]
     [InlineData("clear")]
     [InlineData("remove by tag")]
-    public async Task RemoveRacingGet_LetsNobodySeeTheOldValueAfterwards(string write)
+    public async Task Remove_DuringALoad_NeverExposesTheOldValueAfterwards(string write)
     {
         Task<CacheEntry?> before = await BeginLoadAsync();
 
@@ -68,10 +68,10 @@ public sealed class DetachedFlightTests : IAsyncDisposable
         await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("old") with { Tags = ["tree"] });
 
-        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("old");
+        ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("old");
         (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Release(ScriptedLoader.Text("new"));
-        ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("new");
+        ScriptedLoader.TextOf(await after.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("new");
         ScriptedLoader.TextOf(await On('b').GetIfPresentAsync("pine", Cancellation)).ShouldBe("new");
     }
 
@@ -84,7 +84,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
 
         _loader.Release(ScriptedLoader.Text("loaded"));
 
-        ulong version = (await asked.WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldNotBeNull().Version;
+        ulong version = (await asked.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldNotBeNull().Version;
         version.ShouldBeLessThan(meanwhile.Version, "what was read at the origin may be that old");
         (await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldNotBeNull().Version.ShouldBe(version);
     }

@@ -20,7 +20,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     [InlineData('a')]
     [InlineData('b')]
     [InlineData('c')]
-    public async Task HangingLoader_EndsForItsCallersByTheirDeadline_AndTheNextCallWorks(char node)
+    public async Task HangingLoader_AtTheCallersDeadline_TimesOutAndTheNextCallWorks(char node)
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         CacheGroup group = cluster[$"{node}"].GetGroup("default");
@@ -30,14 +30,14 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
 
-        (await Should.ThrowAsync<CacheException>(WithinPatience(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
+        (await Should.ThrowAsync<CacheException>(WithinTimeout(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut"));
         ScriptedLoader.TextOf(await group.GetAsync("pine", Cancellation)).ShouldBe("nut");
         ScriptedLoader.TextOf(await group.GetAsync("oak", Cancellation)).ShouldBe("nut");
     }
 
     [Fact]
-    public async Task HangingLoader_EndsAtItsOwnLimit_AndGivesItsPlaceBack()
+    public async Task HangingLoader_AtTheLoadTimeout_IsCancelledAndReleasesItsPermit()
     {
         TestCluster cluster = Start(new GroupOptions
         {
@@ -54,7 +54,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         cluster.Time.Advance(TimeSpan.FromSeconds(1.1));
 
-        (await Should.ThrowAsync<CacheException>(WithinPatience(hanging))).Failure.ShouldBe(CacheFailure.TimedOut);
+        (await Should.ThrowAsync<CacheException>(WithinTimeout(hanging))).Failure.ShouldBe(CacheFailure.TimedOut);
         await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("too late"));
         _loader.Release(ScriptedLoader.Text("nut"));
@@ -63,7 +63,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Callers_BeyondTheLimitOfLoads_WaitTheirTurnOrAreToldThatItIsBusy()
+    public async Task Callers_BeyondTheLoadLimit_QueueOrFailAsBusy()
     {
         TestCluster cluster = Start(new GroupOptions
         {
@@ -83,15 +83,15 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         cluster.Time.Advance(TimeSpan.FromSeconds(2.1));
 
-        (await Should.ThrowAsync<CacheException>(WithinPatience(first))).Failure.ShouldBe(CacheFailure.TimedOut);
+        (await Should.ThrowAsync<CacheException>(WithinTimeout(first))).Failure.ShouldBe(CacheFailure.TimedOut);
         foreach (Task<CacheEntry?> each in waiting)
         {
-            (await Should.ThrowAsync<CacheException>(WithinPatience(each))).Failure.ShouldBe(CacheFailure.Busy);
+            (await Should.ThrowAsync<CacheException>(WithinTimeout(each))).Failure.ShouldBe(CacheFailure.Busy);
         }
 
         _loader.Calls.Count.ShouldBe(1);
         _loader.Release(ScriptedLoader.Text("nut"));
-        ScriptedLoader.TextOf(await WithinPatience(later)).ShouldBe("nut");
+        ScriptedLoader.TextOf(await WithinTimeout(later)).ShouldBe("nut");
     }
 
     [Fact]
@@ -139,11 +139,11 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
 
-        (await Should.ThrowAsync<CacheException>(WithinPatience(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
+        (await Should.ThrowAsync<CacheException>(WithinTimeout(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
     }
 
     [Fact]
-    public async Task Node_ThatEndsWhileALoaderHangs_EndsAtOnce()
+    public async Task Node_DisposedWhileALoaderHangs_StopsImmediately()
     {
         var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         CacheGroup owner = cluster[cluster["a"].GetOwner("pine").Name].GetGroup("default");
@@ -153,13 +153,13 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         await cluster.DisposeAsync();
 
-        (await Should.ThrowAsync<CacheException>(WithinPatience(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
+        (await Should.ThrowAsync<CacheException>(WithinTimeout(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private static Task<CacheEntry?> WithinPatience(Task<CacheEntry?> asked) =>
-        asked.WaitAsync(ScriptedLoader.Patience, Cancellation);
+    private static Task<CacheEntry?> WithinTimeout(Task<CacheEntry?> asked) =>
+        asked.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
     private TestCluster Start(GroupOptions options)
     {

@@ -24,7 +24,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Increment_OfALoadedNumber_KeepsItsTimeToLiveAndIsNotLoadedAnew()
+    public async Task Increment_OfALoadedNumber_KeepsItsTimeToLiveAndIsNotReloaded()
     {
         await LoadAsync(ScriptedLoader.Text("41"));
 
@@ -42,7 +42,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     [InlineData(500, 2)] // the refresh is still due after 50 s
     [InlineData(52, 2)]
     [InlineData(40, 1)] // the entry expires first
-    public async Task Expire_OfALoadedEntry_IsLoadedAnewIfThatIsDueBeforeItsEnd(int seconds, int loads)
+    public async Task Expire_OfALoadedEntry_IsReloadedIfTheRefreshIsDueBeforeItExpires(int seconds, int loads)
     {
         await LoadAsync(ScriptedLoader.Text("nut"));
 
@@ -63,7 +63,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Persist_OfALoadedEntry_TakesItsEndAway()
+    public async Task Persist_OfALoadedEntry_RemovesItsExpiration()
     {
         await LoadAsync(ScriptedLoader.Text("nut"));
 
@@ -73,7 +73,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Increment_OfAKeyThatIsKnownToBeAbsent_MakesAnEntry()
+    public async Task Increment_OfANegativeCacheEntry_CreatesAnEntry()
     {
         await LoadAsync(LoadResult.NotFound);
 

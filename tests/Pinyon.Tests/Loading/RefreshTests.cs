@@ -23,7 +23,7 @@ public sealed class RefreshTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Refresh_OfAnOldValue_IsOneLoadWhileItServes()
+    public async Task Refresh_OfAnOldValue_LoadsOnceAndServesTheOldValueMeanwhile()
     {
         await LoadAsync("first");
         _loader.Hold();
@@ -43,7 +43,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Refresh_BeforeItsTime_IsNone()
+    public async Task Refresh_BeforeItIsDue_DoesNotLoad()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(49));
@@ -73,7 +73,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Refresh_ThatFindsNothing_EndsTheOldValue()
+    public async Task Refresh_ThatFindsNothing_InvalidatesTheOldValue()
     {
         await LoadAsync("first");
         _loader.Hold();
@@ -86,7 +86,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Grace_ServesTheOldValueOnlyIfTheLoadFails_AndEnds()
+    public async Task StaleIfError_WithAFailingLoad_ServesTheOldValueForALimitedTime()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
@@ -105,7 +105,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Grace_WithALoadThatWorks_ServesTheNewValue()
+    public async Task StaleIfError_WithALoadThatWorks_ServesTheNewValue()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
@@ -114,7 +114,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Grace_WithALoadThatHangs_ServesTheOldValueAtTheDeadline()
+    public async Task StaleIfError_WithALoadThatHangs_ServesTheOldValueAtTheDeadline()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));

@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Loading;
 internal sealed class ScriptedLoader
 {
     /// <summary>The real time after which a test stops waiting.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
     private readonly ConcurrentQueue<CacheKey> _calls = new();
     private readonly ConcurrentQueue<TaskCompletionSource<LoadResult>> _held = new();
@@ -48,7 +48,7 @@ internal sealed class ScriptedLoader
 
     /// <summary>Waits for one more call.</summary>
     public async Task WhenCalledAsync(CancellationToken cancellationToken) =>
-        await _called.Reader.ReadAsync(cancellationToken).AsTask().WaitAsync(Patience, cancellationToken);
+        await _called.Reader.ReadAsync(cancellationToken).AsTask().WaitAsync(WaitTimeout, cancellationToken);
 
     /// <summary>Completes the oldest waiting call with this result.</summary>
     public void Release(LoadResult result)

@@ -30,7 +30,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
 
         _loader.Release(ScriptedLoader.Text("nut"));
         CacheEntry?[] found = await Task.WhenAll(asked.SelectMany(tasks => tasks))
-            .WaitAsync(ScriptedLoader.Patience, Cancellation);
+            .WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
         found.Length.ShouldBe(10_000);
         found.ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
@@ -52,7 +52,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TryGet_OfAMissingKey_LoadsNothing()
+    public async Task GetIfPresent_OfAMissingKey_LoadsNothing()
     {
         foreach (char node in "abc")
         {
@@ -63,7 +63,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task DisagreeingRings_DoNotDeadlock()
+    public async Task Load_WithARingMismatch_DoesNotDeadlock()
     {
         // Each node gives the other the larger weight. Both request the key at once, so their loads overlap.
         await using var cluster = new TestCluster
@@ -82,13 +82,13 @@ public sealed class SingleFlightTests : IAsyncDisposable
         _loader.Release(ScriptedLoader.Text("nut"));
         _loader.Release(ScriptedLoader.Text("nut"));
 
-        CacheEntry?[] found = await Task.WhenAll(asked).WaitAsync(ScriptedLoader.Patience, Cancellation);
+        CacheEntry?[] found = await Task.WhenAll(asked).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
         found.ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
         _loader.Calls.Count.ShouldBe(2);
     }
 
     [Fact]
-    public async Task DisagreeingRings_LoadAtTheThirdMemberThatNobodySendsOn()
+    public async Task Load_WithARingMismatch_RunsAtTheThirdMemberWithoutAnotherRedirect()
     {
         // d calls c, which redirects to b. b considers another node the owner, but loads anyway.
         await using var cluster = new TestCluster
@@ -129,7 +129,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
         foreach (Task<CacheEntry?> each in asked)
         {
             CacheException error = await Should.ThrowAsync<CacheException>(
-                each.WaitAsync(ScriptedLoader.Patience, Cancellation));
+                each.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation));
             error.Failure.ShouldBe(CacheFailure.LoadFailed);
             error.Message.ShouldBe(message);
         }
@@ -184,7 +184,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
             _loader.Release(ScriptedLoader.Text("nut"));
         }
 
-        CacheEntry?[] found = await Task.WhenAll(others).WaitAsync(ScriptedLoader.Patience, Cancellation);
+        CacheEntry?[] found = await Task.WhenAll(others).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
         found.ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
         _loader.Calls.Count.ShouldBe(3);
     }
@@ -212,7 +212,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task FlightLooksAgain_WhenTheEntryCameBetweenLookAndFlight()
+    public async Task Flight_WhenTheEntryArrivesAfterTheLookup_RepeatsTheLookup()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.BeforeDelivery = async (_, request) =>
@@ -229,7 +229,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Loader_WhateverTheContextOfItsCaller_BeginsOnThreadsForLoads()
+    public async Task Loader_WhateverTheContextOfItsCaller_StartsOnALoaderThread()
     {
         // On a loader thread, a blocking loader delays neither the caller nor other work in the caller's context.
         var seen = new TaskCompletionSource<(SynchronizationContext?, TaskScheduler)>();
@@ -251,7 +251,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
             TaskCreationOptions.None,
             own);
 
-        ScriptedLoader.TextOf(await (await asked).WaitAsync(ScriptedLoader.Patience, Cancellation)).ShouldBe("nut");
+        ScriptedLoader.TextOf(await (await asked).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("nut");
 
         (SynchronizationContext? context, TaskScheduler scheduler) = await seen.Task;
         context.ShouldBeNull();

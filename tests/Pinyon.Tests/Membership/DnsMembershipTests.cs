@@ -47,7 +47,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public void Addresses_ThatAreNew_AreMembersByTheNameThatTheySay()
+    public void Addresses_ThatAreNew_BecomeMembersWithTheNameThatTheyReport()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -131,7 +131,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public void Address_ThatAnotherMemberGot_IsAskedAgainWithinAMinute()
+    public void Address_ThatAnotherMemberGot_IsProbedAgainWithinAMinute()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -154,7 +154,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public void Probe_ThatThrows_ChangesNothingAndIsAskedAgain()
+    public void Probe_ThatThrows_ChangesNothingAndIsRetried()
     {
         _isBroken = true;
         Answer("10.0.0.1", "10.0.0.2");
@@ -183,7 +183,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public async Task Member_ThatAsksForItsSlots_IsLookedUpAfterAQuarterOfASecondAtMost()
+    public async Task Member_ThatRequestsItsSlots_IsResolvedWithinAQuarterOfASecond()
     {
         await using var node = new PinyonNode(new PinyonNodeOptions
         {
@@ -206,7 +206,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public async Task Join_WhereAnOlderNodeHasTheName_IsRefused()
+    public async Task Join_WhereAnOlderNodeHasTheName_IsRejected()
     {
         (_answer, _living[Older]) = (["10.0.0.1", Older], "a");
         await using DnsMembership source = Start(ResolveAsync);
@@ -229,7 +229,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public void Self_WithAWeight_IsRefused() =>
+    public void Self_WithAWeight_IsRejected() =>
         Should.Throw<ArgumentException>(() => new DnsMembership(
             new Member("a", "10.0.0.1:7946", weight: 2), new HostPort("cache", 7946), this, null, _time))
             .Message.ShouldContain("weight");

@@ -26,9 +26,9 @@ public sealed class HostPortTests
     [InlineData("a b:1")]
     [InlineData("::1:7946")]
     [InlineData("[host]:7946")]
-    public void TryParse_AnythingElse_IsRefused(string? text) => HostPort.TryParse(text, out _).ShouldBeFalse();
+    public void TryParse_AnythingElse_IsRejected(string? text) => HostPort.TryParse(text, out _).ShouldBeFalse();
 
     [Fact]
-    public void TryParse_HostLongerThanDnsAllows_IsRefused() =>
+    public void TryParse_HostLongerThanDnsAllows_IsRejected() =>
         HostPort.TryParse($"{string.Concat(Enumerable.Repeat("a.", 128))}test:1", out _).ShouldBeFalse();
 }

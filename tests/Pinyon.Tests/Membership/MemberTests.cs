@@ -9,16 +9,16 @@ public sealed class MemberTests
     [InlineData("name", "host", 1)]
     [InlineData("name", "host:1", -1)]
     [InlineData("name", "host:1", 101)]
-    public void Member_ThatCannotBeOne_IsRefused(string name, string address, int weight) =>
+    public void Member_WithInvalidArguments_IsRejected(string name, string address, int weight) =>
         Should.Throw<ArgumentException>(() => new Member(name, address, weight));
 
     [Fact]
-    public void Member_NameCutInsideACharacter_IsRefusedWithThePosition() =>
+    public void Member_NameCutInsideACharacter_IsRejectedWithThePosition() =>
         Should.Throw<ArgumentException>(() => new Member("rack\ud800", "host:1"))
             .Message.ShouldStartWith("The name has half of a surrogate pair, U+D800, at position 4.");
 
     [Fact]
-    public void Member_NameWithAReplacementCharacter_IsRefusedForThat() =>
+    public void Member_NameWithAReplacementCharacter_IsRejectedForThat() =>
         Should.Throw<ArgumentException>(() => new Member("rack \ufffd", "host:1"))
             .Message.ShouldStartWith("A member name must not contain U+FFFD");
 
@@ -33,7 +33,7 @@ public sealed class MemberTests
     }
 
     [Fact]
-    public void Snapshot_OfNobodyOrOfTwoWithOneName_IsRefused()
+    public void Snapshot_OfNobodyOrOfTwoWithOneName_IsRejected()
     {
         Should.Throw<ArgumentException>(() => new MembershipSnapshot([]));
         Should.Throw<ArgumentException>(() => new MembershipSnapshot([new("a", "host:1"), new("a", "host:2")]));

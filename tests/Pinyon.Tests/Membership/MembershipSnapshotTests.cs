@@ -11,7 +11,7 @@ public sealed class MembershipSnapshotTests
     [InlineData(3)]
     [InlineData(100)]
     [InlineData(1000)]
-    public void IndexOf_EveryMember_IsItsPlaceAndNoOtherNameHasOne(int count)
+    public void IndexOf_EveryMember_ReturnsItsIndexAndFindsNoOtherName(int count)
     {
         string[] names = [.. Enumerable.Range(0, count).Select(i => $"Node{i}é").Reverse()];
         var snapshot = new MembershipSnapshot(names.Select(name => new Member(name, "h:1")));

@@ -8,8 +8,8 @@ public abstract class MembershipTests
     protected static readonly Member B = new("b", "b.test:7946");
     protected static readonly Member C = new("c", "c.test:7946");
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan LongestJoin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -34,7 +34,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Start_BeforeAnybodyAnswers_NamesThisNodeAndHoldsItUpForFiveSeconds()
+    public async Task Start_BeforeAnyResponse_ListsThisNodeAndDelaysItForFiveSeconds()
     {
         if (StartUnanswered() is not { } source) return;
         NamesOf(source.Current).ShouldBe("a");
@@ -42,9 +42,9 @@ public abstract class MembershipTests
         Task join = joined.JoinAsync(Cancellation);
         join.IsCompleted.ShouldBeFalse();
 
-        Pass(LongestJoin);
+        Pass(JoinTimeout);
 
-        await join.WaitAsync(Patience, Cancellation);
+        await join.WaitAsync(WaitTimeout, Cancellation);
         NamesOf(source.Current).ShouldBe("a");
     }
 
@@ -88,7 +88,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Watch_ByTwoAtOnce_TellsBoth()
+    public async Task Watch_ByTwoAtOnce_NotifiesBoth()
     {
         IMembershipProvider source = await StartAsync(A, B);
         await using IAsyncEnumerator<MembershipSnapshot> one = Watch(source);
@@ -105,7 +105,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Answer_ThatFailsOrMissesMembers_RemovesNobody()
+    public async Task Discovery_ThatFailsOrMissesMembers_RemovesNobody()
     {
         IMembershipProvider source = await StartAsync(A, B);
         if (!await TryFailAsync(source)) return;
@@ -121,14 +121,14 @@ public abstract class MembershipTests
         if (await StartAsync(A, B) is not IJoinableMembershipProvider source) return;
 
         Task leave = source.LeaveAsync();
-        Pass(LongestJoin);
-        await leave.WaitAsync(Patience, Cancellation);
+        Pass(JoinTimeout);
+        await leave.WaitAsync(WaitTimeout, Cancellation);
 
         NamesOf(source.Current).ShouldBe("b");
     }
 
     [Fact]
-    public async Task Watch_Cancelled_EndsAtOnce()
+    public async Task Watch_Cancelled_CompletesImmediately()
     {
         IMembershipProvider source = await StartAsync(A, B);
         using var end = new CancellationTokenSource();
@@ -141,7 +141,7 @@ public abstract class MembershipTests
 
         try
         {
-            (await next.WaitAsync(Patience, Cancellation)).ShouldBeFalse();
+            (await next.WaitAsync(WaitTimeout, Cancellation)).ShouldBeFalse();
         }
         catch (OperationCanceledException)
         {
@@ -158,7 +158,7 @@ public abstract class MembershipTests
     {
         string names = string.Join(' ', members.Select(member => member.Name).Order(StringComparer.Ordinal));
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         await source.WatchAsync(limit.Token).FirstAsync(snapshot => NamesOf(snapshot) == names, limit.Token);
     }
 

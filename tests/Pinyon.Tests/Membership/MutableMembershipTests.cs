@@ -13,7 +13,7 @@ public sealed class MutableMembershipTests : MembershipTests
     }
 
     [Fact]
-    public async Task Set_SeveralTimesBeforeTheWatcherLooks_LeavesOutWhatIsOld()
+    public async Task Set_SeveralTimesBeforeTheWatcherReads_SkipsOutdatedSnapshots()
     {
         var source = new MutableMembership([A]);
         source.Set([A, B]);
@@ -27,7 +27,7 @@ public sealed class MutableMembershipTests : MembershipTests
     }
 
     [Fact]
-    public void Set_OfAListThatIsNone_IsTheCallersFaultAndChangesNothing()
+    public void Set_InvalidList_ThrowsAndChangesNothing()
     {
         var source = new MutableMembership([A]);
 

@@ -22,12 +22,12 @@ public sealed class PeerOperationsTests
         operation.IsValidResult(default, PeerStatus.NoSuchGroup));
 
     [Fact]
-    public void Moved_IsAnAnswerToWhatDependsOnTheView() => All.ShouldAllBe(operation =>
+    public void Moved_ForViewDependentOperations_IsAValidReply() => All.ShouldAllBe(operation =>
         operation.IsValidResult(default, PeerStatus.Moved)
             == (operation.IsForOwner() || operation == PeerOperation.Replicate));
 
     [Fact]
-    public void Applied_IsAnAnswer()
+    public void Applied_IsAValidReply()
     {
         foreach (PeerOperation operation in All)
         {
@@ -42,6 +42,6 @@ public sealed class PeerOperationsTests
     [InlineData(PeerOperation.Invalidate)]
     [InlineData(PeerOperation.RenewReadLease)]
     [InlineData(PeerOperation.Replicate)]
-    internal void Operation_ThatOwnersSendToOthers_IsNotForOwners(PeerOperation operation) =>
+    internal void Operation_ThatOwnersSendToOthers_IsNotRoutedToOwners(PeerOperation operation) =>
         operation.IsForOwner().ShouldBeFalse();
 }

@@ -15,7 +15,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void StandIn_ThatHasLeft_SendsWritesToTheNextOne(bool isOwnerLostFirst) =>
+    public void Fallback_ThatHasLeft_SendsWritesToTheNextOne(bool isOwnerLostFirst) =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -33,7 +33,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void StandIn_ThatHasGivenItsSlotsAway_SendsReadsToTheirHolder() =>
+    public void Fallback_ThatHasMigratedItsSlots_RedirectsReadsToTheCurrentOwner() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -47,7 +47,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAStandIn_ThatTheNextHolderHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
+    public void Write_OfAFallback_ThatTheNewOwnerHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -71,7 +71,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Load_InPlaceOfAFrozenOwner_YieldsToItsValueAfterTheStandInHasLeft(bool loadsFirst) =>
+    public void Load_AsFallbackForAFrozenOwner_YieldsToTheOwnersValueAfterTheFallbackHasLeft(bool loadsFirst) =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -89,7 +89,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAStandIn_ForAnOwnerThatHasLeft_GoesToTheHolder() =>
+    public void Write_OfAFallback_ForAnOwnerThatHasLeft_GoesToTheCurrentOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -108,7 +108,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAStandIn_ForAnOwnerThatGoesOffTheList_GoesToTheNextOwner() =>
+    public void Write_OfAFallback_ForAnOwnerThatGoesOffTheList_GoesToTheNextOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             // The hint stays queued, although `c` again reaches both members that precede it in the preference list.
@@ -128,7 +128,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAStandIn_OutlastsItsSpareReplica() =>
+    public void Write_OfAFallback_OutlastsItsSpareReplica() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -143,7 +143,7 @@ public sealed class ChangeDuringLossTests
             cluster.SetLinks("c", "b", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
             cluster['c'].View.States.SpareSlots.Contains(key.Slot).ShouldBeFalse();
-            cluster.KeptAt('c', key).ShouldBe("instead");
+            cluster.StoredAt('c', key).ShouldBe("instead");
             cluster.SetLinks("c", "a", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
@@ -153,7 +153,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Load_OfAStandIn_YieldsToTheValueOfAnOwnerThatLeaves(int replicas) =>
+    public void Load_OfAFallback_YieldsToTheValueOfAnOwnerThatLeaves(int replicas) =>
         ChangingCluster.Run("abc", Loading(replicas), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -174,7 +174,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Load_OfAStandIn_AfterItsOwnRemoval_DoesNotYield() =>
+    public void Load_OfAFallback_AfterItsOwnRemoval_DoesNotYield() =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -186,11 +186,11 @@ public sealed class ChangeDuringLossTests
             cluster.SetLinks("b", "a", InProcessLinkState.Up);
             await cluster['a'].LeaveAsync();
 
-            cluster.KeptAt('b', key).ShouldBe("loaded");
+            cluster.StoredAt('b', key).ShouldBe("loaded");
         });
 
     [Fact]
-    public void Replica_ThatHasMissedALeave_DoesNotAnswerBesideTheHolder() =>
+    public void Replica_ThatHasMissedALeave_DoesNotServeAlongsideTheCurrentOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -216,7 +216,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData("a")]
     [InlineData("ac")]
-    public void Replica_ThatIsCutOffWhileItsOwnerRestarts_BringsItsEntriesLater(string from) =>
+    public void Replica_ThatIsCutOffWhileItsOwnerRestarts_SendsItsEntriesLater(string from) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -252,7 +252,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Replica_ThatWasCutOffForLong_BringsNoRemovedKeyBackAfterALeave(bool missesTheStart) =>
+    public void Replica_ThatWasCutOffForLong_ResurrectsNoKeyAfterALeave(bool missesTheStart) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -272,7 +272,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatLeaves_AnswersReadsInPlaceOfTheOwner() =>
+    public void Replica_ThatLeaves_ServesReadsAsFallback() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -287,7 +287,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Slots_OfAMemberThatStaysAway_MoveToAStandInThatHasWrittenAlready(int replicas) =>
+    public void Slots_OfAMemberThatStaysAway_MoveToAFallbackThatHasWrittenAlready(int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -304,7 +304,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatNeverMetTheKilledOwner_BringsWhatAnEmptyHolderLacks() =>
+    public void Replica_ThatNeverMetTheKilledOwner_SendsTheEntriesThatAnEmptyOwnerLacks() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -342,7 +342,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatLearnsOfItsRoleAfterTheOwner_KeepsWhatItIsBrought() =>
+    public void Replica_ThatLearnsOfItsRoleAfterTheOwner_RetainsTheReplicatedEntries() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -354,7 +354,7 @@ public sealed class ChangeDuringLossTests
             await cluster.ChangeAsync("acd");
             await cluster.PassAsync(10_000);
 
-            cluster.KeptAt('c', key).ShouldBe("kept");
+            cluster.StoredAt('c', key).ShouldBe("kept");
         });
 
     [Fact]

@@ -17,7 +17,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
 
     private readonly Dictionary<string, PinyonNode> _nodes = [];
     private readonly Dictionary<string, MutableMembership> _lists = [];
-    private readonly Dictionary<char, ulong> _instances = [];
+    private readonly Dictionary<char, ulong> _runIds = [];
     private readonly HashSet<char> _moved = [];
     private readonly GroupOptions _group;
 
@@ -125,7 +125,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     }
 
     /// <summary>Gives a member a new run ID in all later member lists, as gossip does after a restart.</summary>
-    public void Renew(char name) => _instances[name] = _instances.GetValueOrDefault(name) + 1;
+    public void RenewRunId(char name) => _runIds[name] = _runIds.GetValueOrDefault(name) + 1;
 
     /// <summary>
     /// Gives a member a new address for its next start and in all later member lists, as happens to a container.
@@ -193,7 +193,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>
     /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.
     /// </summary>
-    public string? KeptAt(char name, CacheKey key) =>
+    public string? StoredAt(char name, CacheKey key) =>
         this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key) is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;
@@ -225,7 +225,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Capital letters have a weight of 0.</summary>
     private Member[] MembersOf(string names) => [.. names.Select(name =>
     {
-        Member member = MemberOf(name) with { RunId = _instances.GetValueOrDefault(name) };
+        Member member = MemberOf(name) with { RunId = _runIds.GetValueOrDefault(name) };
         return char.IsUpper(name) ? new Member(member.Name, $"{member.Address}", weight: 0) : member;
     })];
 }

@@ -56,7 +56,7 @@ public sealed class ClearDuringChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Clear_BetweenALeaveAndAReturn_HidesWhatTheMemberHadToo(bool isByTag) =>
+    public void Clear_BetweenALeaveAndAReturn_AlsoInvalidatesThatMembersEntries(bool isByTag) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("ab", 'a'));

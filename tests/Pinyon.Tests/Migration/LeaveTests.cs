@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class LeaveTests
 {
     [Fact]
-    public void Leave_WhileItAwaitsTheSlotsOfASilentOwner_BringsItsReplicas() =>
+    public void Leave_WhileImportingTheSlotsOfASilentOwner_MigratesItsReplicas() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -39,12 +39,12 @@ public sealed class LeaveTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost(bool isNewInstance) =>
+    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost(bool hasNewRunId) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
             await cluster['a'].PingAsync("b");
-            if (isNewInstance) cluster.Renew('b');
+            if (hasNewRunId) cluster.RenewRunId('b');
             cluster.Set("ab");
             await cluster.PassAsync(10);
             await cluster.CutOffAsync('a', "b");

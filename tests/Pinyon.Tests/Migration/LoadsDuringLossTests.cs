@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class LoadsDuringLossTests
 {
     [Fact]
-    public void StandIn_ThatNoticesTheLossLate_KeepsWhatItHasLoaded()
+    public void Fallback_ThatNoticesTheLossLate_RetainsItsLoadedEntries()
     {
         var loader = new ScriptedLoader();
         ChangingCluster.Run("abc", GroupOf(loader.LoadAsync), async cluster =>
@@ -25,7 +25,7 @@ public sealed class LoadsDuringLossTests
     }
 
     [Fact]
-    public void Load_AfterAStandInsWriteHasExpired_DoesNotBringTheOlderValueBack() =>
+    public void Load_AfterAFallbacksWriteHasExpired_DoesNotResurrectTheOlderValue() =>
         ChangingCluster.Run("ab", GroupOf(new ScriptedLoader().LoadAsync), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -62,7 +62,7 @@ public sealed class LoadsDuringLossTests
             await cluster.PassAsync(10);
 
             calls.ShouldBe(1);
-            cluster.KeptAt('a', key).ShouldBe("loaded");
+            cluster.StoredAt('a', key).ShouldBe("loaded");
         });
 
         ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)

@@ -15,7 +15,7 @@ public sealed class MovingFlightTests
     public MovingFlightTests() => _loader.Hold();
 
     [Fact]
-    public void Flight_OfASlotThatMoves_GoesOnWhereItIsAndWhatItBringsGoesAlong() => Run("abc", async cluster =>
+    public void Flight_OfAMigratingSlot_ContinuesAtTheSourceAndItsResultIsMigrated() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
         cluster.Start("d", "abcd");
@@ -37,12 +37,12 @@ public sealed class MovingFlightTests
         ChangingCluster.TextOf(await early).ShouldBe("only");
         ChangingCluster.TextOf(await late).ShouldBe("only");
         await cluster.PassAsync(5000);
-        cluster.KeptAt('d', key).ShouldBe("only");
+        cluster.StoredAt('d', key).ShouldBe("only");
         _loader.Calls.Count.ShouldBe(1);
     });
 
     [Fact]
-    public void Flight_BegunBeforeTheSlotWasGained_IsJoinedByNobodyAndNotKept() => Run("abc", async cluster =>
+    public void Flight_BegunBeforeTheSlotWasGained_IsNeitherJoinedNorStored() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
         (await LoadFinallyAsync(cluster, 'b', key)).Results[0].Status.ShouldBe(PeerStatus.Moved);
@@ -58,7 +58,7 @@ public sealed class MovingFlightTests
 
         (await redirected).Results[0].Value.ToArray().ShouldBe("old"u8.ToArray());
         ChangingCluster.TextOf(await get).ShouldBe("written");
-        cluster.KeptAt('b', key).ShouldBe("written");
+        cluster.StoredAt('b', key).ShouldBe("written");
     });
 
     [Fact]

@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Migration;
 /// <summary>Tests replicas that miss a write, or receive it late, while the slot's owner changes.</summary>
 public sealed class MovingReplicaTests
 {
-    private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
+    private static readonly GroupOptions Replicated = ChangingCluster.Group(replicas: 1);
 
     /// <summary>A key that is owned by a and replicated to b in the cluster abc, and owned by b in bc.</summary>
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -18,7 +18,7 @@ public sealed class MovingReplicaTests
     private static readonly Member C = TestCluster.MemberNamed("c");
 
     [Fact]
-    public void Write_ThatArrivesAfterItsSenderHasGivenTheSlotAway_DoesNotReplaceWhatTheNewOwnerWrote() =>
+    public void Write_ThatArrivesAfterItsSenderMigratedTheSlot_DoesNotReplaceTheNewOwnersWrite() =>
         RunWithAHeldReplicate(async (cluster, release) =>
         {
             await cluster.SetAsync('c', Key, "new");
@@ -27,11 +27,11 @@ public sealed class MovingReplicaTests
             await cluster.PassAsync(5000);
 
             (await cluster.GetAsync('c', Key)).ShouldBe("new");
-            cluster.KeptAt('b', Key).ShouldBe("new");
+            cluster.StoredAt('b', Key).ShouldBe("new");
         });
 
     [Fact]
-    public void Write_ThatArrivesWhenItsSenderOwnsTheSlotAgain_IsKeptAsThere() =>
+    public void Write_ThatArrivesWhenItsSenderOwnsTheSlotAgain_IsStoredAsAtTheSender() =>
         RunWithAHeldReplicate(async (cluster, release) =>
         {
             await cluster.ChangeAsync("abc");
@@ -39,18 +39,18 @@ public sealed class MovingReplicaTests
             release();
             await cluster.PassAsync(5000);
 
-            cluster.KeptAt('b', Key).ShouldBe("old");
-            cluster.KeptAt('a', Key).ShouldBe("old");
+            cluster.StoredAt('b', Key).ShouldBe("old");
+            cluster.StoredAt('a', Key).ShouldBe("old");
         });
 
     [Fact]
     public void Replica_ThatMissedAWrite_HasItWhenItCanBeReachedAgain() => RunWithAMissedWrite(async cluster =>
     {
-        cluster.KeptAt('b', Key).ShouldBe("one");
+        cluster.StoredAt('b', Key).ShouldBe("one");
 
         await ReachAgainAsync(cluster);
 
-        cluster.KeptAt('b', Key).ShouldBe("two");
+        cluster.StoredAt('b', Key).ShouldBe("two");
     });
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Replica_ThatMissedAWriteAndWroteAsOwner_KeepsWhatItWrote() => RunWithAMissedWrite(async cluster =>
+    public void Replica_ThatMissedAWriteAndWroteAsOwner_RetainsItsOwnWrite() => RunWithAMissedWrite(async cluster =>
     {
         await cluster.ChangeAsync("bc");
         await cluster.SetAsync('c', Key, "three");
@@ -94,14 +94,14 @@ public sealed class MovingReplicaTests
 
                 (await cluster.GetAsync('c', Key)).ShouldBe("loaded");
             },
-            Kept.With(group =>
+            Replicated.With(group =>
             {
                 group.Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("loaded"u8.ToArray()));
                 group.LoadScheduler = new ImmediateScheduler();
             }));
 
     [Fact]
-    public void Replica_OfANextOwnerThatLearnsWhatItMissed_LearnsItFromThatOwner() => RunWithAMissedWrite(
+    public void Replica_OfANewOwnerThatReceivesAMissedWrite_ReceivesItFromThatOwner() => RunWithAMissedWrite(
         async cluster =>
         {
             cluster.Transport.SetLink(A, C, InProcessLinkState.Silent);
@@ -109,13 +109,13 @@ public sealed class MovingReplicaTests
             await cluster.ChangeAsync("bc");
             await ReachAgainAsync(cluster);
 
-            cluster.KeptAt('c', Key).ShouldBe("three", "a sent the write to b, and b to c");
+            cluster.StoredAt('c', Key).ShouldBe("three", "a sent the write to b, and b to c");
         },
         ChangingCluster.Group(replicas: 2));
 
     [Fact]
-    public void Write_AtAnOwnerThatHasYetToSeeTheChange_IsKeptByTheNextOwner() =>
-        ChangingCluster.Run("abc", Kept, async cluster =>
+    public void Write_AtAnOwnerThatHasYetToSeeTheChange_IsStoredByTheNextOwner() =>
+        ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             cluster.SetAt('b', "bc");
             cluster.SetAt('c', "bc");
@@ -130,8 +130,8 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Write_AtANewOwnerWhoseReplicaHasYetToSeeTheChange_IsKeptThereAfterwards() =>
-        ChangingCluster.Run("abc", Kept, async cluster =>
+    public void Write_AtANewOwnerWhoseReplicaHasYetToSeeTheChange_IsStoredThereAfterwards() =>
+        ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
             cluster.Start("d", "abcd");
@@ -147,7 +147,7 @@ public sealed class MovingReplicaTests
 
     /// <summary>Runs a test in which b still has the value "one" and has missed the later writes of a.</summary>
     private static void RunWithAMissedWrite(Func<ChangingCluster, Task> test, GroupOptions? group = null) =>
-        ChangingCluster.Run("abc", group ?? Kept, async cluster =>
+        ChangingCluster.Run("abc", group ?? Replicated, async cluster =>
         {
             await cluster.SetAsync('c', Key, "one");
             cluster.Transport.SetLink(A, B, InProcessLinkState.Silent);
@@ -175,7 +175,7 @@ public sealed class MovingReplicaTests
     /// </summary>
     private static void RunWithAHeldReplicate(Func<ChangingCluster, Action, Task> test) => ChangingCluster.Run(
         "abc",
-        Kept,
+        Replicated,
         async cluster =>
         {
             var gate = new TaskCompletionSource();

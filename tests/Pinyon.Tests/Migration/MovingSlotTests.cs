@@ -10,7 +10,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class MovingSlotTests
 {
     private static readonly GroupOptions Hot = ChangingCluster.Group(hotReads: 0);
-    private static readonly GroupOptions Kept = ChangingCluster.Group(replicas: 1);
+    private static readonly GroupOptions Replicated = ChangingCluster.Group(replicas: 1);
 
     /// <summary>A key that is owned by a in the cluster abc, and by d in abcd.</summary>
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
@@ -31,21 +31,21 @@ public sealed class MovingSlotTests
             (write.IsCompleted, cluster['d'].View.IsServing(Key.Slot)).ShouldBe((false, false));
             await write;
 
-            cluster.KeptAt('d', Key).ShouldBe("new");
+            cluster.StoredAt('d', Key).ShouldBe("new");
             await cluster.PassAsync(5000);
-            cluster.KeptAt('a', Key).ShouldBeNull();
+            cluster.StoredAt('a', Key).ShouldBeNull();
         });
 
     [Fact]
-    public void Slot_WithAWriteUnderWay_IsGivenAwayWhenTheWriteIsOver() =>
-        ChangingCluster.Run("abc", Kept, async cluster =>
+    public void Slot_WithAWriteInFlight_MigratesAfterTheWriteCompletes() =>
+        ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             cluster.Start("d", "abcd");
             var replicated = new TaskCompletionSource();
             cluster.Transport.BeforeReply = (to, request) => new ValueTask(
                 request.Operation is PeerOperation.Replicate && to.Name != "d" ? replicated.Task : Task.CompletedTask);
             Task write = cluster.SetAsync('a', Key, "old");
-            cluster.KeptAt('a', Key).ShouldBe("old", "applied");
+            cluster.StoredAt('a', Key).ShouldBe("old", "applied");
             cluster.Set("abcd");
             await cluster.PassAsync(500);
 
@@ -58,7 +58,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Write_InPlaceOfALostOwner_StaysWhenThatMemberLeavesTheList() =>
+    public void Write_AsFallbackForALostOwner_SurvivesWhenThatMemberLeavesTheList() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -71,7 +71,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Writes_RedirectedHere_DoNotHoldUpAChange() => ChangingCluster.Run("abc", Kept, async cluster =>
+    public void Writes_RedirectedHere_DoNotHoldUpAChange() => ChangingCluster.Run("abc", Replicated, async cluster =>
     {
         // Two members each consider the other the owner, so that a redirected write is always in flight.
         cluster.Start("d", "abcd");
@@ -96,7 +96,7 @@ public sealed class MovingSlotTests
     });
 
     [Fact]
-    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() => ChangingCluster.Run("abc", Kept, async cluster =>
+    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() => ChangingCluster.Run("abc", Replicated, async cluster =>
     {
         cluster.Start("d", "abcd");
         await cluster.ChangeAsync("abcd");
@@ -108,7 +108,7 @@ public sealed class MovingSlotTests
     });
 
     [Fact]
-    public void Copies_OfASlotThatWentAwayAndCameBack_EndWithinALease() =>
+    public void NearCacheEntries_OfASlotThatMigratedAwayAndBack_ExpireWithinALease() =>
         ChangingCluster.Run("abc", Hot, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -130,7 +130,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Copies_AfterAChange_AreGrantedAndRevokedByTheNewOwner() =>
+    public void NearCacheEntries_AfterAChange_AreGrantedAndInvalidatedByTheNewOwner() =>
         ChangingCluster.Run("abc", Hot, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -151,7 +151,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Write_OfAKeyThatADepartedMemberHolds_WaitsForItsLease() =>
+    public void Write_OfAKeyNearCachedByADepartedMember_WaitsForItsLease() =>
         ChangingCluster.Run("abcd", Hot, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abcd", 'a'), ("abc", 'a'));

@@ -12,7 +12,7 @@ public sealed class OverflowTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void JoinAndLeave_AfterTombstonesWentEarly_LoseNothing(int replicas) =>
+    public void JoinAndLeave_AfterTombstonesWereDroppedEarly_LoseNothing(int replicas) =>
         ChangingCluster.Run("a", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey[] keys = [.. Enumerable.Range(0, 1000).Select(i => new CacheKey($"key-{i}"))];
@@ -30,7 +30,7 @@ public sealed class OverflowTests
         });
 
     [Fact]
-    public void Write_OfAStandIn_ReplacesAnEntryBelowTheOwnersFloor() => RunCut(async (cluster, key) =>
+    public void Write_OfAFallback_ReplacesAnEntryBelowTheOwnersWatermark() => RunCut(async (cluster, key) =>
     {
         await cluster.SetAsync('a', key, "instead");
         await cluster.PassAsync(10);
@@ -42,9 +42,9 @@ public sealed class OverflowTests
     });
 
     [Fact]
-    public void Write_OfAStandIn_StaysRemovedWhenTheOwnersTombstoneWentEarly() => RunCut(async (cluster, key) =>
+    public void Write_OfAFallback_StaysRemovedWhenTheOwnersTombstoneWasDroppedEarly() => RunCut(async (cluster, key) =>
     {
-        await OverflowBacklogAsync(cluster, key);
+        await OverflowHintQueueAsync(cluster, key);
         await cluster.SetAsync('a', key, "instead");
         await cluster.PassAsync(10);
         await cluster.On('b').RemoveAsync(key);
@@ -58,9 +58,9 @@ public sealed class OverflowTests
     [Theory]
     [InlineData("instead")]
     [InlineData(null)]
-    public void Writes_OfAStandIn_BeyondItsBacklog_ReachTheOwner(string? value) => RunCut(async (cluster, key) =>
+    public void Writes_OfAFallback_BeyondItsHintQueue_ReachTheOwner(string? value) => RunCut(async (cluster, key) =>
     {
-        await OverflowBacklogAsync(cluster, key);
+        await OverflowHintQueueAsync(cluster, key);
         if (value is null) await cluster.On('a').RemoveAsync(key);
         else await cluster.SetAsync('a', key, value);
         await cluster.PassAsync(10_000);
@@ -72,12 +72,12 @@ public sealed class OverflowTests
     });
 
     [Fact]
-    public void Writes_BeyondTheBacklog_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
+    public void Writes_BeyondTheHintQueue_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
             await cluster.CutOffAsync('a', "bc");
-            await OverflowBacklogAsync(cluster, key);
+            await OverflowHintQueueAsync(cluster, key);
             await cluster.SetAsync('a', key, "instead");
             cluster.SetLinks("a", "c", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
@@ -90,7 +90,7 @@ public sealed class OverflowTests
         });
 
     [Fact]
-    public void Load_OfAStandInBeyondItsBacklog_DoesNotRemoveTheOwnersWrite()
+    public void Load_OfAFallbackBeyondItsHintQueue_DoesNotRemoveTheOwnersWrite()
     {
         var brief = TimeSpan.FromSeconds(30);
         GroupOptions group = ChangingCluster.Group().With(group =>
@@ -100,7 +100,7 @@ public sealed class OverflowTests
         });
         RunCut(group: group, test: async (cluster, key) =>
         {
-            await OverflowBacklogAsync(cluster, key);
+            await OverflowHintQueueAsync(cluster, key);
             await cluster.On('a').GetAsync(key);
             cluster.Transport.BeforeDelivery = (_, request) =>
                 request.Items.Any(item => item.Key == key) ? Refuse(request) : default;
@@ -110,22 +110,22 @@ public sealed class OverflowTests
             cluster.Transport.BeforeDelivery = null;
             await cluster.PassAsync(20_000);
 
-            cluster.KeptAt('b', key).ShouldBe("old");
+            cluster.StoredAt('b', key).ShouldBe("old");
         });
     }
 
     [Fact]
-    public void StandIn_BeyondItsBacklog_BringsNoOldReplicaBack() => RunCut(replicas: 1, test: async (cluster, key) =>
+    public void Fallback_BeyondItsHintQueue_ResurrectsNoOldReplica() => RunCut(replicas: 1, test: async (cluster, key) =>
     {
         await cluster.On('b').RemoveAsync(key);
         await cluster.PassAsync(11 * 60_000);
-        await OverflowBacklogAsync(cluster, key);
+        await OverflowHintQueueAsync(cluster, key);
 
         cluster.Transport.BeforeDelivery = (to, request) => to.Name is "a" ? Refuse(request) : default;
         await HealAsync(cluster);
 
         cluster['a'].View.Links[0].Hints.IsCaughtUp.ShouldBeTrue();
-        cluster.KeptAt('b', key).ShouldBeNull();
+        cluster.StoredAt('b', key).ShouldBeNull();
     });
 
     [Fact]
@@ -136,13 +136,13 @@ public sealed class OverflowTests
             foreach (char name in "ab") await cluster[name].JoinAsync();
             await cluster.PassAsync(10_000);
             cluster.Transport.BeforeDelivery = (_, request) => Refuse(request);
-            await OverflowBacklogAsync(cluster, key);
+            await OverflowHintQueueAsync(cluster, key);
             await cluster.SetAsync('b', key, "last");
 
             cluster.Transport.BeforeDelivery = null;
             await cluster.PassAsync(20_000);
 
-            cluster.KeptAt('a', key).ShouldBe("last");
+            cluster.StoredAt('a', key).ShouldBe("last");
         });
 
     private static ValueTask Refuse(PeerRequest request) => request.Operation is PeerOperation.Replicate
@@ -162,7 +162,7 @@ public sealed class OverflowTests
     }
 
     /// <summary>Fills the hint queue with ever shorter keys until no more fit.</summary>
-    private static async Task OverflowBacklogAsync(ChangingCluster cluster, CacheKey beside)
+    private static async Task OverflowHintQueueAsync(ChangingCluster cluster, CacheKey beside)
     {
         foreach (int length in (int[])[60_000, 1000, 0])
         {

@@ -12,7 +12,7 @@ public sealed class ReplicaRecoveryTests
     private static readonly string[] Orders = ["abcab", "cbacb"];
 
     [Fact]
-    public void TwoOfThreeThatKeepAnEntry_KilledAndBackBeforeTheThirdHasNoticed_LoseNothing() =>
+    public void TwoOfThreeNodesWithAnEntry_KilledAndBackBeforeTheThirdHasNoticed_LoseNothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -24,7 +24,7 @@ public sealed class ReplicaRecoveryTests
             cluster.Start("b", "abc");
             await cluster.PassAsync(5_000);
 
-            foreach (char name in "abc") cluster.KeptAt(name, key).ShouldBe("kept");
+            foreach (char name in "abc") cluster.StoredAt(name, key).ShouldBe("kept");
         });
 
     [Theory]
@@ -58,7 +58,7 @@ public sealed class ReplicaRecoveryTests
         });
 
     [Fact]
-    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_BringsItsEntriesThere() => Run("abc", async cluster =>
+    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_MigratesItsEntriesToThatMember() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("abcd", 'c'), ("ab", 'a'), ("abd", 'd'));
         await cluster.SetAsync('a', key, "kept");
@@ -93,7 +93,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Owner_ThatOnlyTheSourceOfMembersSuspects_IsKnownToBeLost() => Run("ab", async cluster =>
+    public void Owner_SuspectedOnlyByTheMembershipProvider_IsConsideredLost() => Run("ab", async cluster =>
     {
         Member suspect = cluster['b'].Self with { State = MemberState.Suspect };
         await cluster.StopAsync('b');
@@ -139,7 +139,7 @@ public sealed class ReplicaRecoveryTests
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
         await cluster.StopAsync('c');
         await WriteAsync(cluster, "ab", written);
-        cluster.Renew('c');
+        cluster.RenewRunId('c');
         cluster.Start("c", "abc");
         await cluster.PassAsync(unknown);
         cluster.SetAt('a', "abc");
@@ -206,7 +206,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Node_KilledAfterAllWereRestarted_TakesNothingAlong() => Run("abc", async cluster =>
+    public void Node_KilledAfterAllWereRestarted_LosesNothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
         foreach (char name in "abc")
@@ -227,7 +227,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Nodes_KilledAfterMembersHaveLeft_TakeNothingAlong() => Run("abcd", async cluster =>
+    public void Nodes_KilledAfterMembersHaveLeft_LoseNothing() => Run("abcd", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
 
@@ -288,7 +288,7 @@ public sealed class ReplicaRecoveryTests
             foreach (char name in killed) await cluster.StopAsync(name);
             if (isNoticed) await WriteAsync(cluster, others, written);
 
-            if (isNew) cluster.Renew(killed[0]);
+            if (isNew) cluster.RenewRunId(killed[0]);
             cluster.Start($"{killed[0]}", "abcd");
             foreach (char name in others) cluster.SetAt(name, "abcd");
             await cluster.PassAsync(pause);
@@ -305,7 +305,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ba", false)]
     [InlineData("bc", true)]
     [InlineData("cb", true)]
-    public void Node_ThatLeavesWhileAnotherOneIsLost_BringsWhatItKeepsForIt(string names, bool isNoticed) =>
+    public void Node_ThatLeavesWhileAnotherOneIsLost_MigratesTheEntriesStoredForTheLostNode(string names, bool isNoticed) =>
         Run("abcd", async cluster =>
         {
             string others = string.Concat("abcd".Except(names));

@@ -9,7 +9,7 @@ public sealed class ReturningOwnerTests
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("ab", 'b'));
 
     [Fact]
-    public void Write_ThatALeavingOwnerBringsBackAtOnce_StaysWithItsStandIn() => Run(async cluster =>
+    public void Write_ThatALeavingOwnerMigratesBackImmediately_StaysWithItsFallback() => Run(async cluster =>
     {
         await cluster.SetAsync('a', Key, "instead");
         cluster.Transport.BeforeDelivery = async (_, request) =>
@@ -28,7 +28,7 @@ public sealed class ReturningOwnerTests
     });
 
     [Fact]
-    public void Clear_AfterTheFloorsWereSentAndBeforeTheLinkIsOpen_ReachesTheOwner() => Run(async cluster =>
+    public void Clear_AfterTheWatermarksWereSentAndBeforeTheLinkIsOpen_ReachesTheOwner() => Run(async cluster =>
     {
         cluster.Transport.BeforeReply = async (_, _) =>
         {

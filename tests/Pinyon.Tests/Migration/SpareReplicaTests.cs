@@ -31,12 +31,12 @@ public sealed class SpareReplicaTests
     [InlineData('c')]
     public void Entries_WhenTheNewMemberHasThem_AreDropped(char nextOwner) => Run(nextOwner, async (cluster, key) =>
     {
-        cluster.KeptAt('a', key).ShouldBe("kept");
+        cluster.StoredAt('a', key).ShouldBe("kept");
 
         cluster.Transport.BeforeDelivery = null;
         await cluster.PassAsync(10_000);
 
-        "abc".Select(name => cluster.KeptAt(name, key)).ShouldBe([null, "kept", "kept"]);
+        "abc".Select(name => cluster.StoredAt(name, key)).ShouldBe([null, "kept", "kept"]);
     });
 
     [Theory]
@@ -44,12 +44,12 @@ public sealed class SpareReplicaTests
     [InlineData('c', true)]
     [InlineData('b', false)]
     [InlineData('c', false)]
-    public void Owner_KilledAndBackBeforeThatIsNoticed_LosesNothing(char nextOwner, bool isListedAnew) =>
+    public void Owner_KilledAndBackBeforeThatIsNoticed_LosesNothing(char nextOwner, bool isListedAgain) =>
         Run(nextOwner, async (cluster, key) =>
         {
             await cluster.StopAsync('b');
             cluster.Transport.BeforeDelivery = null;
-            if (isListedAnew) cluster.Renew('b');
+            if (isListedAgain) cluster.RenewRunId('b');
             cluster.Start("b", "abc");
             cluster.Set("abc");
             await cluster.PassAsync(10_000);
@@ -58,7 +58,7 @@ public sealed class SpareReplicaTests
         });
 
     [Fact]
-    public void Owner_TakenOffTheListBeforeTheSpareIsBrought_LosesNothing() => Run('b', async (cluster, key) =>
+    public void Owner_TakenOffTheListBeforeTheSpareIsMigrated_LosesNothing() => Run('b', async (cluster, key) =>
     {
         await cluster.StopAsync('b');
         await cluster.PassAsync(2_000);
@@ -71,7 +71,7 @@ public sealed class SpareReplicaTests
     });
 
     [Fact]
-    public void Spare_CutOffFromTheOwner_NeverAnswersForTheSlot() => Run('b', async (cluster, key) =>
+    public void Spare_CutOffFromTheOwner_NeverServesTheSlot() => Run('b', async (cluster, key) =>
     {
         cluster.SetLinks("a", "b", InProcessLinkState.Refused);
 
@@ -84,17 +84,17 @@ public sealed class SpareReplicaTests
     public void Entries_ThatTheNewMemberNeverGets_AreDroppedAfterFiveMinutes() => Run('c', async (cluster, key) =>
     {
         await cluster.PassAsync(280_000);
-        cluster.KeptAt('a', key).ShouldBe("kept");
+        cluster.StoredAt('a', key).ShouldBe("kept");
 
         await cluster.PassAsync(20_000);
 
-        cluster.KeptAt('a', key).ShouldBeNull();
+        cluster.StoredAt('a', key).ShouldBeNull();
     });
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Entry_ReplacedByOneThatHasExpired_IsNotBackWhenTheSlotIs(bool ownerLeaves) =>
+    public void Entry_ReplacedByOneThatHasExpired_DoesNotReappearWhenTheSlotReturns(bool ownerLeaves) =>
         Run('b', async (cluster, key) =>
         {
             await cluster.On('b').SetAsync(key, new CacheValue(new byte[1]) { TimeToLive = TimeSpan.FromSeconds(1) });

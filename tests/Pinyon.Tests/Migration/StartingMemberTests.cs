@@ -15,7 +15,7 @@ public sealed class StartingMemberTests
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("abc", 'b'));
 
     [Fact]
-    public void SecondTake_WhileTheSlotsAreBeingGiven_CausesNoSecondPass() =>
+    public void SecondImportRequest_DuringAMigration_CausesNoSecondPass() =>
         ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('a', ChangingCluster.KeyInOrder("ba"), "value");
@@ -76,7 +76,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void StandIn_ThatSendsItsWriteBeforeItIsAskedForTheSlot_StillAnswersWithIt() => Run("ab", async cluster =>
+    public void Fallback_ThatSendsItsHintBeforeTheImportRequest_StillServesTheWrite() => Run("ab", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("ab", 'b'));
         await cluster.SetAsync('a', ChangingCluster.KeyOf(("ab", 'a')), "own");
@@ -117,7 +117,7 @@ public sealed class StartingMemberTests
         foreach (char name in "ac") await cluster.SetAsync(name, Key, "old");
         await cluster.StopAsync('b');
         if (isLossNoticed) await cluster.SetAsync('a', Key, "meanwhile");
-        cluster.Renew('b');
+        cluster.RenewRunId('b');
         cluster.Start("b", "abc", isReady: false);
         await cluster.ChangeAsync("abc");
         TimeSpan began = cluster.Time.Elapsed;
@@ -129,7 +129,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Restart_AtAnAddressThatTheStandInLearnsFirst_CostsNoWrite() => Run("abc", async cluster =>
+    public void Restart_AtAnAddressThatTheFallbackLearnsFirst_CostsNoWrite() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("ac", 'c'));
         await cluster.StopAsync('b');

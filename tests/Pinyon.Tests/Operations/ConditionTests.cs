@@ -17,7 +17,7 @@ public sealed class ConditionTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void SetIfAbsent_OfAnEntryThatIsThere_ChangesNothingAndTellsItsVersion()
+    public void SetIfAbsent_OfAnExistingEntry_ChangesNothingAndReturnsItsVersion()
     {
         PeerResult first = Set("first", Condition.IfAbsent);
         PeerResult second = Set("second", Condition.IfAbsent);
@@ -62,7 +62,7 @@ public sealed class ConditionTests : IDisposable
     }
 
     [Fact]
-    public void Set_WithTimeToIdle_EndsAfterTheLastTouch()
+    public void Set_WithTimeToIdle_ExpiresAfterTheLastTouch()
     {
         _entries.Apply(PeerOperation.Set, new PeerItem(Key, "nut"u8.ToArray()) { TimeToIdle = 1000 });
 

@@ -38,7 +38,7 @@ public sealed class EntryUpdateTests : IDisposable
         result.Status.ShouldBe(PeerStatus.Found);
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive, now.Version).ShouldBe((expected, 7U, 6_000, result.Version));
-        _entries.Floors.RaiseTag("tree"u8, now.Version);
+        _entries.Watermarks.RaiseTag("tree"u8, now.Version);
         Get().Status.ShouldBe(PeerStatus.NotFound, "the tag is still there");
     }
 
@@ -47,7 +47,7 @@ public sealed class EntryUpdateTests : IDisposable
     [InlineData(PeerUpdateKind.Append, "")]
     [InlineData(PeerUpdateKind.SetRange, "\0")]
     [InlineData(PeerUpdateKind.GetAndSet, "")]
-    internal void Change_WithoutAnEntry_MakesOneAsTheItemSays(PeerUpdateKind kind, string expected)
+    internal void Change_WithoutAnEntry_CreatesOneFromTheItem(PeerUpdateKind kind, string expected)
     {
         PeerResult result = Update(kind, "", amount: 1, flags: 9, timeToLive: 500);
 
@@ -62,7 +62,7 @@ public sealed class EntryUpdateTests : IDisposable
     [InlineData(PeerUpdateKind.Expire)]
     [InlineData(PeerUpdateKind.ExpireAndIdle)]
     [InlineData(PeerUpdateKind.Persist)]
-    internal void Change_OfWhatIsNotThere_DoesNothing(PeerUpdateKind kind)
+    internal void Change_OfAMissingKey_DoesNothing(PeerUpdateKind kind)
     {
         Update(kind, "", timeToLive: 500).ShouldBe(new PeerResult(PeerStatus.NotFound));
         Set("nut", timeToLive: 1_000);
@@ -82,7 +82,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void GetAndSet_OfAnEntry_AnswersWithTheOldOneAndReplacesAllOfIt()
+    public void GetAndSet_OfAnEntry_ReturnsTheOldEntryAndReplacesAllOfIt()
     {
         ulong before = Set("old", timeToLive: 10_000, flags: 7, tags: ["tree"]);
 
@@ -93,12 +93,12 @@ public sealed class EntryUpdateTests : IDisposable
         result.Metadata.ShouldBe(new PeerEntryMetadata(3, before));
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive).ShouldBe(("new", 8U, 0));
-        _entries.Floors.RaiseTag("tree"u8, now.Version);
+        _entries.Watermarks.RaiseTag("tree"u8, now.Version);
         Text(Get()).ShouldBe("new", "the tag went with the old entry");
     }
 
     [Fact]
-    public void GetAndRemove_OfAnEntry_AnswersWithItAndLeavesATombstone()
+    public void GetAndRemove_OfAnEntry_ReturnsItAndLeavesATombstone()
     {
         ulong before = Set("old", flags: 7);
 
@@ -112,7 +112,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Expire_GivesAnotherTimeToLive_AndKeepsTheTimeToIdle()
+    public void Expire_OfAnEntry_SetsTheTimeToLiveAndKeepsTheTimeToIdle()
     {
         ulong before = Set("nut", timeToLive: 1_000, timeToIdle: 5_000);
 
@@ -128,7 +128,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void ExpireAndIdle_GivesBothTimesAnew()
+    public void ExpireAndIdle_OfAnEntry_ResetsBothTimes()
     {
         Set("nut", timeToLive: 1_000, timeToIdle: 500);
 
@@ -141,7 +141,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Persist_TakesTheTimeToLiveAway_AndFailsIfThereIsNone()
+    public void Persist_OfAnEntry_RemovesTheTimeToLiveOrFailsWithoutOne()
     {
         Set("nut", timeToLive: 1_000);
 
@@ -155,7 +155,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Update_PastItsLimit_IsLateAndChangesNothing()
+    public void Update_PastItsDeadline_IsRejectedAndChangesNothing()
     {
         ulong version = Set("41");
 
@@ -195,7 +195,7 @@ public sealed class EntryUpdateTests : IDisposable
     [Theory]
     [InlineData("x", 1, PeerStatus.NotANumber)]
     [InlineData("9223372036854775807", 1, PeerStatus.Overflow)]
-    internal void Increment_OfWhatCannotBeAddedTo_ChangesNothing(string value, long amount, PeerStatus expected)
+    internal void Increment_OfAnInvalidNumber_ChangesNothing(string value, long amount, PeerStatus expected)
     {
         ulong version = Set(value);
 

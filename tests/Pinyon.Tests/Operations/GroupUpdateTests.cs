@@ -19,7 +19,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Increment_ThroughAnyNode_CountsOn(string node)
+    public async Task Increment_ThroughAnyNode_Accumulates(string node)
     {
         (await On(node).IncrementAsync(_key, cancellationToken: Cancellation)).ShouldBe(1);
         (await On("b").IncrementAsync(_key, -3, cancellationToken: Cancellation)).ShouldBe(-2);
@@ -31,7 +31,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Increment_OfAbsence_CountsFromWhatIsCreated(string node)
+    public async Task Increment_OfAMissingKey_CountsFromTheInitialValue(string node)
     {
         var created = new CacheValue("100"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(5));
 
@@ -47,7 +47,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [InlineData("b", "nut", CacheFailure.NotANumber)]
     [InlineData("a", "9223372036854775807", CacheFailure.Overflow)]
     [InlineData("b", "9223372036854775807", CacheFailure.Overflow)]
-    public async Task Increment_OfWhatCannotBeAddedTo_IsATypedError(string node, string value, CacheFailure expected)
+    public async Task Increment_OfAnInvalidNumber_FailsWithATypedError(string node, string value, CacheFailure expected)
     {
         await SetAsync(value);
 
@@ -60,7 +60,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task AppendAndSetRange_AnswerWithTheLength(string node)
+    public async Task AppendAndSetRange_ReturnTheLength(string node)
     {
         (await On(node).AppendAsync(_key, Value("pine"), Cancellation)).ShouldBe(4);
         (await On(node).AppendAsync(_key, Value("cone"), Cancellation)).ShouldBe(8);
@@ -72,7 +72,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task SetRange_OfNothingWithoutAnEntry_MakesNone(string node)
+    public async Task SetRange_EmptyRangeOfAMissingKey_CreatesNoEntry(string node)
     {
         (await On(node).SetRangeAsync(_key, 7, Value(""), Cancellation)).ShouldBe(0);
 
@@ -93,7 +93,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task GetAndSet_AnswersWithTheEntryBefore(string node)
+    public async Task GetAndSet_ReturnsThePreviousEntry(string node)
     {
         (await On(node).GetAndSetAsync(_key, Value("one"), Cancellation)).ShouldBeNull();
         ulong version = (await On(node).TouchAsync(_key, Cancellation)).ShouldNotBeNull().Version;
@@ -106,7 +106,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task GetAndRemove_AnswersWithTheEntryAndRemovesIt(string node)
+    public async Task GetAndRemove_ReturnsTheEntryAndRemovesIt(string node)
     {
         (await On(node).GetAndRemoveAsync(_key, Cancellation)).ShouldBeNull();
         await SetAsync("nut");
@@ -133,7 +133,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Expire_AndPersist_ChangeWhenAnEntryEnds(string node)
+    public async Task ExpireAndPersist_OfAnEntry_ChangeItsExpiration(string node)
     {
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeFalse();
         await SetAsync("nut");
@@ -170,7 +170,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Touch_OfATaggedEntry_TellsTheLengthOfItsValue(string node)
+    public async Task Touch_OfATaggedEntry_ReturnsTheLengthOfItsValue(string node)
     {
         await On("b").SetAsync(_key, Value("nut") with { Tags = ["tree"] }, Cancellation);
 
@@ -178,7 +178,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_ThatWasMoved_IsAppliedOnceWhereItBelongs()
+    public async Task Update_Redirected_IsAppliedOnceAtTheOwner()
     {
         // d knows only b, so d considers b the owner of a key that belongs to c.
         Member[] members = [.. "bd".Select(name => TestCluster.MemberNamed($"{name}"))];
@@ -187,33 +187,33 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
         (await behind.GetGroup("default").IncrementAsync(key, 5, cancellationToken: Cancellation)).ShouldBe(5);
 
-        (await _cluster.KeptAtAsync("c", key)).Value.ToArray().ShouldBe("5"u8.ToArray());
-        (await _cluster.KeptAtAsync("b", key)).Status.ShouldBe(PeerStatus.NotFound);
+        (await _cluster.StoredAtAsync("c", key)).Value.ToArray().ShouldBe("5"u8.ToArray());
+        (await _cluster.StoredAtAsync("b", key)).Status.ShouldBe(PeerStatus.NotFound);
     }
 
     [Theory]
     [InlineData(PeerStatus.Found)]
     [InlineData(PeerStatus.Stored)]
     [InlineData(PeerStatus.TimedOut)]
-    internal async Task Reply_OfAnOwnerThatTellsNothing_IsBrokenAndLeavesUpdatesUnknown(PeerStatus status)
+    internal async Task Reply_WithoutTheExpectedData_IsInvalidAndLeavesTheOutcomeOfUpdatesUnknown(PeerStatus status)
     {
         _cluster.Transport.Listen(TestCluster.MemberNamed("b"), new ScriptedPeer(request => new PeerReply(
             request.Header.RingChecksum, request.Header.Clock, [new PeerResult(status, "x"u8.ToArray())])));
 
         const CacheFailure Unknown = CacheFailure.OutcomeUnknown;
-        foreach ((Func<ValueTask> ask, CacheFailure failure) in ((Func<ValueTask>, CacheFailure)[])
+        foreach ((Func<ValueTask> send, CacheFailure failure) in ((Func<ValueTask>, CacheFailure)[])
         [
             (async () => await On("a").IncrementAsync(_key, 1, cancellationToken: Cancellation), Unknown),
             (async () => await On("a").AppendAsync(_key, Value("x"), Cancellation), Unknown),
             (async () => await On("a").TouchAsync(_key, Cancellation), CacheFailure.InvalidReply),
         ])
         {
-            (await Should.ThrowAsync<CacheException>(ask().AsTask())).Failure.ShouldBe(failure);
+            (await Should.ThrowAsync<CacheException>(send().AsTask())).Failure.ShouldBe(failure);
         }
     }
 
     [Fact]
-    public async Task RemoveMany_RemovesAtAllOwners_AndTellsOfEachKey()
+    public async Task RemoveMany_AcrossOwners_RemovesAllAndReportsEachKey()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 60).Select(i => new CacheKey($"nut-{i}"))];
         foreach (CacheKey key in keys.Take(40)) await On("a").SetAsync(key, Value("x"), Cancellation);
@@ -239,7 +239,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Arguments_ThatCannotBe_AreRefusedAtOnce()
+    public void Arguments_Invalid_AreRejectedImmediately()
     {
         Should.Throw<ArgumentOutOfRangeException>(
             () => On("a").SetRangeAsync(_key, -1, Value("x"), Cancellation).AsTask());

@@ -7,56 +7,56 @@ namespace Pinyon.Tests.Operations;
 /// <summary>Tests how a member handles arbitrary replies from an owner.</summary>
 public sealed class LyingOwnerTests : IAsyncDisposable
 {
-    private readonly CopyCluster _cluster = new();
+    private readonly NearCacheCluster _cluster = new();
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Reply_OfTheGreatestNumbers_IsGoodForOneLease()
+    public async Task Reply_WithMaxDurations_IsValidForOneLease()
     {
-        AnswerFound(lease: ulong.MaxValue, leaseTime: long.MaxValue, copyFor: long.MaxValue);
+        AnswerFound(lease: ulong.MaxValue, leaseTime: long.MaxValue, grantedFor: long.MaxValue);
 
-        await _cluster.CopyAsync('b');
+        await _cluster.NearCacheAsync('b');
         _cluster.Set('a', InProcessLinkState.Refused);
         _cluster.Advance(980);
-        (await _cluster.AnswersFromACopyAsync('b')).ShouldBeTrue();
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue();
         _cluster.Advance(20);
 
-        _cluster.HasCopy('b').ShouldBeFalse();
+        _cluster.IsNearCached('b').ShouldBeFalse();
     }
 
     [Theory]
     [InlineData(0, 1000, 1000)]   // no lease
     [InlineData(7, 0, 1000)] // a lease with no duration
     [InlineData(7, 1000, 0)] // no near-cache grant
-    public async Task Reply_WithoutAllThatACopyNeeds_BringsAValueAndNoCopy(ulong lease, long leaseTime, long copyFor)
+    public async Task Reply_WithAnIncompleteGrant_ReturnsTheValueWithoutNearCachingIt(ulong lease, long leaseTime, long grantedFor)
     {
-        AnswerFound(lease, leaseTime, copyFor);
+        AnswerFound(lease, leaseTime, grantedFor);
 
         (await _cluster.GetAsync('b')).ShouldBe("said");
 
-        (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse();
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse();
     }
 
     [Fact]
-    public async Task Reply_WithALeaseThatWasNeverGiven_VoidsNoneButItsOwners()
+    public async Task Reply_WithALeaseThatWasNeverGranted_InvalidatesOnlyThatOwnersEntries()
     {
         await _cluster.SetAsync('a', "one");
-        await _cluster.CopyAsync('b');
+        await _cluster.NearCacheAsync('b');
 
-        AnswerFound(lease: 1, leaseTime: 1000, copyFor: 1000);
+        AnswerFound(lease: 1, leaseTime: 1000, grantedFor: 1000);
         await _cluster.GetAsync('b', _cluster.KeyOf("other"));
         (await _cluster.GetAsync('b')).ShouldBe("one", "an older number than the lease that is held");
-        AnswerFound(lease: ulong.MaxValue, leaseTime: 0, copyFor: 1000);
+        AnswerFound(lease: ulong.MaxValue, leaseTime: 0, grantedFor: 1000);
         await _cluster.GetAsync('b', _cluster.KeyOf("third"));
 
-        (await _cluster.AnswersFromACopyAsync('b')).ShouldBeFalse("a greater one");
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse("a greater one");
     }
 
     [Fact]
-    public async Task Reply_LateForEver_EndsAsLate()
+    public async Task Reply_AlwaysPastTheDeadline_FailsWithDeadlineExceeded()
     {
         Answer(_ => new PeerResult(PeerStatus.DeadlineExceeded, Version: ulong.MaxValue));
 
@@ -108,7 +108,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetAndSet_AnsweredWithNotFound_IsNoAbsence()
+    public async Task GetAndSet_AnsweredWithNotFound_IsNotTreatedAsAMiss()
     {
         Answer(_ => new PeerResult(PeerStatus.NotFound));
 
@@ -131,12 +131,12 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToManyStrangers_IsFollowedToFew()
+    public async Task Moved_ToManyUnknownMembers_IsFollowedToFew()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 2000).Select(i => new CacheKey($"key-{i}"))
             .Where(key => _cluster['b'].GetOwner(key).Name == "a").Take(200)];
-        int place = 0;
-        Answer(_ => Moved($"stranger{++place}"));
+        int index = 0;
+        Answer(_ => Moved($"stranger{++index}"));
 
         IReadOnlyList<BatchGetResult> found = await _cluster.On('b').GetManyAsync(keys, Cancellation);
 
@@ -146,10 +146,10 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToOneStranger_IsFollowedForAllItsKeys()
+    public async Task Moved_ToOneUnknownMember_IsFollowedForAllItsKeys()
     {
         Answer(_ => Moved("y"));
-        _cluster.Transport.Listen(TestCluster.MemberNamed("y"), Finder(lease: 7, leaseTime: 1000, copyFor: 1000));
+        _cluster.Transport.Listen(TestCluster.MemberNamed("y"), Finder(lease: 7, leaseTime: 1000, grantedFor: 1000));
         CacheKey[] keys = [.. Enumerable.Range(0, 2000).Select(i => new CacheKey($"key-{i}"))
             .Where(key => _cluster['b'].GetOwner(key).Name == "a").Take(200)];
 
@@ -172,7 +172,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToItsSenderAtAnyAddress_IsAnsweredByItself()
+    public async Task Moved_ToItsSenderAtAnyAddress_IsServedByItself()
     {
         Answer(_ => new PeerResult(PeerStatus.Moved, Owner: new Member("b", "elsewhere.test:7946")));
 
@@ -182,7 +182,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_AgainByWhomItNamed_EndsAsNoOwner()
+    public async Task Moved_AgainByTheRedirectTarget_FailsWithOwnershipConflict()
     {
         Answer(_ => Moved("y"));
         _cluster.Transport.Listen(TestCluster.MemberNamed("y"), new ScriptedPeer(request => Reply(
@@ -198,16 +198,16 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
     private int Calls(string name) => _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name));
 
-    private void AnswerFound(ulong lease, long leaseTime, long copyFor) =>
-        _cluster.Transport.Listen(TestCluster.MemberNamed("a"), Finder(lease, leaseTime, copyFor));
+    private void AnswerFound(ulong lease, long leaseTime, long grantedFor) =>
+        _cluster.Transport.Listen(TestCluster.MemberNamed("a"), Finder(lease, leaseTime, grantedFor));
 
     private void Answer(Func<PeerItem, PeerResult> result) => _cluster.Transport.Listen(
         TestCluster.MemberNamed("a"), new ScriptedPeer(request => Reply(request, result)));
 
-    private ScriptedPeer Finder(ulong lease = 0, long leaseTime = 0, long copyFor = 0) => new(request =>
+    private ScriptedPeer Finder(ulong lease = 0, long leaseTime = 0, long grantedFor = 0) => new(request =>
         Reply(request, _ => new PeerResult(PeerStatus.Found, "said"u8.ToArray(), TimeToLive: long.MaxValue)
         {
-            NearCacheMilliseconds = copyFor,
+            NearCacheMilliseconds = grantedFor,
         }) with
         {
             LeaseId = lease,

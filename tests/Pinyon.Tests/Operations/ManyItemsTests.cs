@@ -31,7 +31,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         await Group.SetAsync("k", new CacheValue(new byte[Large]) { Tags = ["tree"] }, Token);
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        PeerReply reply = AskAtOnce(request, count: 200);
+        PeerReply reply = SendAtOnce(request, count: 200);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         reply.Results.Length.ShouldBe(200);
@@ -46,7 +46,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         PeerItem item = new PeerItem("k", TimeToLive: 5000) with { Update = new PeerUpdate(PeerUpdateKind.Expire) };
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        PeerReply reply = AtOnce(Ask(PeerOperation.Update, [item], Token));
+        PeerReply reply = AtOnce(Send(PeerOperation.Update, [item], Token));
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         (reply.Results[0].Status, reply.Results[0].Metadata!.Length).ShouldBe((PeerStatus.Found, Large));
@@ -62,7 +62,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         var left = new CancellationToken(canceled: true);
         PeerItem[] items = [.. Enumerable.Range(0, 1000).Select(i => new PeerItem($"k{i}"))];
 
-        await Should.ThrowAsync<OperationCanceledException>(Ask(operation, items, left));
+        await Should.ThrowAsync<OperationCanceledException>(Send(operation, items, left));
 
         Group.Statistics.TagWatermarks.ShouldBeLessThan(1000);
     }
@@ -73,7 +73,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         var left = new CancellationToken(canceled: true);
         PeerItem[] items = [.. Enumerable.Range(0, 1000).Select(i => new PeerItem($"k{i}"))];
 
-        await Should.ThrowAsync<OperationCanceledException>(Ask(PeerOperation.Set, items, left));
+        await Should.ThrowAsync<OperationCanceledException>(Send(PeerOperation.Set, items, left));
 
         (await Group.CountAsync(Token)).ShouldBeInRange(1, 999);
     }
@@ -81,7 +81,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     [Fact]
     public async Task Set_OfFewItemsWhoseCallerHasLeft_IsApplied()
     {
-        await Ask(PeerOperation.Set, [new PeerItem("k")], new CancellationToken(canceled: true));
+        await Send(PeerOperation.Set, [new PeerItem("k")], new CancellationToken(canceled: true));
 
         (await Group.CountAsync(Token)).ShouldBe(1);
     }
@@ -93,21 +93,21 @@ public sealed class ManyItemsTests : IAsyncDisposable
         return asked.Result;
     }
 
-    private PeerReply AskAtOnce(string request, int count)
+    private PeerReply SendAtOnce(string request, int count)
     {
         var item = new PeerItem("k");
         return AtOnce(request switch
         {
-            "touch" => Ask(PeerOperation.Touch, Many(item), Token),
-            "explain" => Ask(PeerOperation.Explain, Many(item), Token),
-            "set" => Ask(PeerOperation.Set, Many(item with { When = Condition.IfAbsent }), Token),
-            _ => Ask(PeerOperation.Delete, Many(item with { When = Condition.IfVersion, ExpectedVersion = 5 }), Token),
+            "touch" => Send(PeerOperation.Touch, Many(item), Token),
+            "explain" => Send(PeerOperation.Explain, Many(item), Token),
+            "set" => Send(PeerOperation.Set, Many(item with { When = Condition.IfAbsent }), Token),
+            _ => Send(PeerOperation.Delete, Many(item with { When = Condition.IfVersion, ExpectedVersion = 5 }), Token),
         });
 
         PeerItem[] Many(PeerItem one) => [.. Enumerable.Repeat(one, count)];
     }
 
-    private Task<PeerReply> Ask(PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
+    private Task<PeerReply> Send(PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
         var header = new PeerHeader(_node.RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
         return _node.Handler.HandleAsync(

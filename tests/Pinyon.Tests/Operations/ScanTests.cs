@@ -36,7 +36,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAll_WithAPattern_ListsWhatMatches()
+    public async Task ScanAll_WithAPattern_ListsMatchingKeys()
     {
         await FillAsync(100);
 
@@ -64,7 +64,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAndCount_OfWhatIsGone_PassItOver()
+    public async Task ScanAndCount_OfEntriesThatAreGone_SkipThem()
     {
         await FillAsync(40);
         var brief = new CacheValue("x"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
@@ -93,7 +93,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAndCount_OfLoadedEntries_PassAbsenceOver()
+    public async Task ScanAndCount_OfLoadedEntries_SkipNegativeCacheEntries()
     {
         await _cluster.DisposeAsync();
         _cluster = TestCluster.With(new GroupOptions
@@ -163,14 +163,14 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData("0.")]
     [InlineData("-1.a")]
     [InlineData("11112222333344445.a")]
-    public void Cursor_FromTextThatIsNone_IsRefused(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
+    public void Cursor_FromInvalidText_IsRejected(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
 
     [Theory]
     [InlineData(1, 1, false)] // the cursor does not advance
     [InlineData(1, 2, true)]
     [InlineData(1, 0, true)]
     [InlineData(ulong.MaxValue, 1, false)]
-    public async Task Scan_OfAMemberThatSendsItsCallersBack_IsBroken(ulong position, ulong next, bool isGood)
+    public async Task Scan_OfAMemberThatReturnsAnEarlierPosition_FailsWithInvalidReply(ulong position, ulong next, bool isGood)
     {
         AnswerB(new PeerScanPage(next, 0, []));
         ScanCursor.TryParse($"{position:x}.b", out ScanCursor cursor).ShouldBeTrue();
@@ -182,7 +182,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Scan_AnsweredWithoutAPage_IsBroken()
+    public async Task Scan_AnsweredWithoutAPage_FailsWithInvalidReply()
     {
         AnswerB(null);
 
@@ -195,7 +195,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(1UL)]
     [InlineData(0x8000_0000_0000_0001UL)]
     [InlineData(ulong.MaxValue)]
-    public async Task Scan_FromAnyPositionAndForAnyCount_EndsSomewhere(ulong position)
+    public async Task Scan_FromAnyPositionAndForAnyCount_Terminates(ulong position)
     {
         await FillAsync(100);
         var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0);
@@ -219,7 +219,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Count_OfMoreThanOnePieceAtAPeer_CountsAllOfIt()
+    public async Task Count_OfMoreThanOneBatchAtAPeer_CountsAllOfIt()
     {
         const int Count = 101_000;
         CacheKey[] keys = [.. Enumerable.Range(0, 4 * Count).Select(i => new CacheKey($"{i}"))
@@ -235,7 +235,7 @@ public sealed class ScanTests : IAsyncDisposable
     [Theory]
     [InlineData(100_095)] // the last entries of a step are returned in whole bucket groups
     [InlineData(int.MaxValue)]
-    public async Task Count_OfAsManyAsAMemberSays_IsTheirSum(int said)
+    public async Task Count_AsReportedByMembers_IsTheirSum(int said)
     {
         AnswerB(new PeerScanPage(0, said, []));
 
@@ -243,7 +243,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Count_OfMoreThanThereCanBe_IsBroken()
+    public async Task Count_ImpossiblyLarge_FailsWithInvalidReply()
     {
         AnswerB(new PeerScanPage(0, long.MaxValue, []));
 
@@ -252,7 +252,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Scan_OfNothing_IsRefusedAtOnce() => Should.Throw<ArgumentOutOfRangeException>(
+    public void Scan_OfNothing_IsRejectedAtOnce() => Should.Throw<ArgumentOutOfRangeException>(
         () => On("a").ScanAsync(default, 0, cancellationToken: Cancellation).AsTask());
 
     private void AnswerB(PeerScanPage? page) => _cluster.Transport.Listen(

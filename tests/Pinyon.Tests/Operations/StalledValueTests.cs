@@ -7,7 +7,7 @@ namespace Pinyon.Tests.Operations;
 public sealed class StalledValueTests
 {
     [Fact]
-    public async Task Get_ValueThatStops_EndsWithTheTimeOfTheRequest()
+    public async Task Get_ValueThatStalls_FailsAtTheRequestTimeout()
     {
         var time = new ManualTimeProvider();
         await using var node = new PinyonNode(new PinyonNodeOptions

@@ -71,7 +71,7 @@ internal sealed class TestCluster : IAsyncDisposable
         .Where(key => node.GetOwner(key).Name == owner);
 
     /// <summary>The entry of a key at one node, owner or not.</summary>
-    public async Task<PeerResult> KeptAtAsync(string name, CacheKey key)
+    public async Task<PeerResult> StoredAtAsync(string name, CacheKey key)
     {
         var header = new PeerHeader(_nodes[name].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
         var request = new PeerRequest(

@@ -16,20 +16,20 @@ internal sealed class TestEntries
     public TestEntries(EntryStore store, HybridClock clock, MonotonicTime time)
     {
         var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
-        _reader = new EntryReader(store, Floors, time);
-        var longValues = new LargeValueStore(
+        _reader = new EntryReader(store, Watermarks, time);
+        var largeValues = new LargeValueStore(
             new LargeValueReader(_reader, TimeProvider.System), new LargeValueWriter(store, time, TimeProvider.System));
-        _entries = new EntryMutator(_reader, longValues, new EntryWriter(store, time), times, clock, time);
+        _entries = new EntryMutator(_reader, largeValues, new EntryWriter(store, time), times, clock, time);
     }
 
-    public InvalidationWatermarks Floors { get; } = new(bytes: 1 << 16);
+    public InvalidationWatermarks Watermarks { get; } = new(bytes: 1 << 16);
 
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
     {
         if (operation is not PeerOperation.Get) return _entries.Apply(operation, item, notAfter);
-        EntryLookupResult look = _reader.Lookup(item.Key);
-        return look.State is EntryState.Found
-            ? new PeerResult(PeerStatus.Found, look.Value, look.Flags, look.Version, look.TimeToLive)
+        EntryLookupResult lookup = _reader.Lookup(item.Key);
+        return lookup.State is EntryState.Found
+            ? new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
             : new PeerResult(PeerStatus.NotFound);
     }
 }

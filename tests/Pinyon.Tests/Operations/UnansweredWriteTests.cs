@@ -58,7 +58,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_WhoseAnswerIsLost_IsAppliedOnceAndItsOutcomeUnknown()
+    public async Task Update_WhoseReplyIsLost_IsAppliedOnceAndItsOutcomeUnknown()
     {
         _cluster.Transport.BeforeReply = (_, _) => throw new IOException("the connection was reset");
 

@@ -47,7 +47,7 @@ public sealed class UnknownOutcomeTests
     }
 
     [Fact]
-    public void Failure_OfAReplyThatFoundNoRoom_IsNoRefusalOfTheWrite()
+    public void Failure_OfAReplyThatExceededTheBudget_IsNotARejectionOfTheWrite()
     {
         var exception = new PeerException(PeerFailure.Busy, "no room") { IsReplyFailure = true };
         var plain = new PeerItem(new CacheKey(new byte[1]));
@@ -60,7 +60,7 @@ public sealed class UnknownOutcomeTests
     }
 
     [Fact]
-    public void Failure_OfAConditionalWriteThatWasNeverSent_KeepsItsName()
+    public void Failure_OfAConditionalWriteThatWasNeverSent_KeepsItsFailureKind()
     {
         var exception = new PeerException(PeerFailure.Unreachable, "b is away") { WasNeverSent = true };
 

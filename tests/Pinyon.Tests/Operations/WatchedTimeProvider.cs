@@ -1,13 +1,13 @@
 namespace Pinyon.Tests.Operations;
 
 /// <summary>A clock that raises a callback whenever it is read.</summary>
-internal sealed class WatchedTimeProvider(TimeProvider time, Action looked) : TimeProvider
+internal sealed class WatchedTimeProvider(TimeProvider time, Action onRead) : TimeProvider
 {
     public override long TimestampFrequency => time.TimestampFrequency;
 
     public override long GetTimestamp()
     {
-        looked();
+        onRead();
         return time.GetTimestamp();
     }
 

@@ -22,7 +22,7 @@ public sealed class AcknowledgementTests
 
             cluster.Time.Elapsed.TotalMilliseconds.ShouldBe(milliseconds);
             await cluster.PassAsync(101);
-            cluster.KeptAt('b', key).ShouldBe("1");
+            cluster.StoredAt('b', key).ShouldBe("1");
         });
 
     [Fact]
@@ -36,6 +36,6 @@ public sealed class AcknowledgementTests
 
             cluster.Time.Elapsed.ShouldBeGreaterThan(TimeSpan.Zero);
             await cluster.PassAsync(3_000);
-            foreach (CacheKey key in keys) cluster.KeptAt('b', key).ShouldBe("1");
+            foreach (CacheKey key in keys) cluster.StoredAt('b', key).ShouldBe("1");
         });
 }

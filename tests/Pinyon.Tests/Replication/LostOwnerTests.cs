@@ -34,7 +34,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Requests_WithADeadOwner_AreAnsweredByItsStandInAtOnce() => _cluster.Run(async () =>
+    public void Requests_WithADeadOwner_AreServedByItsFallbackAtOnce() => _cluster.Run(async () =>
     {
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         long began = _cluster.Time.GetTimestamp();
@@ -48,7 +48,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Requests_WithAFrozenOwner_WaitForItOnceAlone() => _cluster.Run(async () =>
+    public void Requests_WithAFrozenOwner_WaitForItOnlyOnce() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
@@ -94,9 +94,9 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Owner_ThatReturns_IsNoticedAndHasWhatWasWrittenInItsPlace() => _cluster.Run(async () =>
+    public void Owner_ThatReturns_IsNoticedAndReceivesTheFallbacksWrites() => _cluster.Run(async () =>
     {
-        CacheKey removed = TestCluster.KeysOf(_cluster["a"], _cluster.Owner).First(Stands);
+        CacheKey removed = TestCluster.KeysOf(_cluster["a"], _cluster.Owner).First(ReplicaIsFallbackFor);
         await _cluster.SetAsync(_cluster.Other, "old");
         await _cluster.On(_cluster.Other).SetAsync(removed, new CacheValue("old"u8.ToArray()), Cancellation);
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
@@ -133,7 +133,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task StandIn_ThatReachesTheOwner_WritesNothing()
+    public async Task Fallback_ThatReachesTheOwner_WritesNothing()
     {
         (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray())))
             .ShouldBe(PeerStatus.RejectedByFallback);
@@ -164,11 +164,11 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
             failure.ShouldBe(CacheFailure.OwnerUnreachable);
             (await cluster.GetAsync('c', key)).ShouldBeNull("reads are answered all the same");
-            cluster.KeptAt('b', key).ShouldBeNull();
+            cluster.StoredAt('b', key).ShouldBeNull();
         });
 
     [Fact]
-    public async Task Member_AskedInAPlaceThatItDoesNotHave_SaysMoved()
+    public async Task Member_CalledAsFallbackOutOfOrder_RepliesMoved()
     {
         var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { FallbackRank = 1 };
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(_cluster.Key)]);
@@ -179,7 +179,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task WriteThatDependsOnTheEntry_WithoutItsOwner_IsRefusedAndChangesNothing()
+    public async Task WriteThatDependsOnTheEntry_WithoutItsOwner_IsRejectedAndChangesNothing()
     {
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         CacheGroup group = _cluster.On(_cluster.Other);
@@ -216,7 +216,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
     private MemberLink LinkToOwner => _cluster[_cluster.Other].View.GetOwnerLink(_cluster.Key.Slot)!;
 
-    private bool Stands(CacheKey key) =>
+    private bool ReplicaIsFallbackFor(CacheKey key) =>
         _cluster[_cluster.Replica].View.IsFallbackNode(key.Slot, 1);
 
     private async Task<TimeSpan> TimeOfAsync(Func<Task> request)

@@ -22,7 +22,7 @@ public sealed class MovedClockTests : IAsyncDisposable
     [InlineData(0)]
     [InlineData(50)] // a clock value at the limit of one member is past the limit of the other
     [InlineData(50_000)]
-    public async Task Set_AfterAStrangerHasMovedAClockByADay_IsKeptByBoth(int behind)
+    public async Task Set_AfterAnUnknownMemberAdvancedAClockByADay_IsStoredByBoth(int behind)
     {
         await StartAsync(behind);
 

@@ -58,12 +58,12 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     /// <summary>The value of the key at one node, as text; null = no value.</summary>
     public async Task<string?> TextAtAsync(string name, CacheKey? key = null)
     {
-        PeerResult kept = await KeptAtAsync(name, key);
-        return kept.Status is PeerStatus.Found ? Encoding.ASCII.GetString(kept.Value.Span) : null;
+        PeerResult stored = await StoredAtAsync(name, key);
+        return stored.Status is PeerStatus.Found ? Encoding.ASCII.GetString(stored.Value.Span) : null;
     }
 
     /// <summary>The entry of the key at one node.</summary>
-    public Task<PeerResult> KeptAtAsync(string name, CacheKey? key = null) => _cluster.KeptAtAsync(name, key ?? Key);
+    public Task<PeerResult> StoredAtAsync(string name, CacheKey? key = null) => _cluster.StoredAtAsync(name, key ?? Key);
 
     /// <summary>Returns the state of the key at one node.</summary>
     public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;

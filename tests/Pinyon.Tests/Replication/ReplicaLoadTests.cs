@@ -26,7 +26,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Load_IsKeptByTheReplicaAsByTheOwner()
+    public async Task Load_IsStoredByTheReplicaAsByTheOwner()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with
         {
@@ -36,8 +36,8 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         });
         await GetAndSendAsync();
 
-        PeerResult owner = await _cluster.KeptAtAsync(_cluster.Owner);
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult owner = await _cluster.StoredAtAsync(_cluster.Owner);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("nut");
         (replica.Version, replica.Flags, replica.TimeToLive).ShouldBe((owner.Version, 7U, 60_000));
         await _cluster.On("a").RemoveByTagAsync("other", Cancellation);
@@ -66,7 +66,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_ThatIsNotToBeKept_LeavesNothingOlderAtTheReplica()
+    public async Task Load_NotCacheable_LeavesNothingOlderAtTheReplica()
     {
         await _cluster.SendAsync(_cluster.Replica, 7, "old");
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("once") with { IsCacheable = false });
@@ -77,7 +77,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_BelowWhatTheReplicaHas_LeavesThat()
+    public async Task Load_OlderThanTheReplicasEntry_DoesNotReplaceIt()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "written");
         await GetAndSendAsync();
@@ -103,7 +103,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfLongKeysThatAreLoadedTogether_TravelToTheReplicaInShortCalls()
+    public async Task GetMany_OfLongKeysThatAreLoadedTogether_TravelToTheReplicaInSmallCalls()
     {
         string text = "{pine}" + new string('x', 60_000);
         CacheKey[] keys = [.. Enumerable.Range(0, 100).Select(i => new CacheKey($"{text}{i}"))];
@@ -120,7 +120,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         };
 
         await _cluster.On(_cluster.Owner).GetManyAsync(keys, Cancellation);
-        await all.Task.WaitAsync(ScriptedLoader.Patience, Cancellation);
+        await all.Task.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
         longest.ShouldBeLessThan((4 << 20) + CacheKey.MaxLength);
     }
@@ -134,7 +134,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
             ReplicaCluster.Group.With(group => group.Loader = _loader.LoadAsync),
             ahead: name => name == _cluster.Replica ? TimeSpan.FromSeconds(30) : default);
         _loader.Hold();
-        Task<PeerReply> load = AskAsync(cluster.Replica, PeerOperation.Load, cluster);
+        Task<PeerReply> load = SendAsync(cluster.Replica, PeerOperation.Load, cluster);
         await _loader.WhenCalledAsync(Cancellation);
 
         await cluster.SetAsync(cluster.Owner, "written");
@@ -145,12 +145,12 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_AtAStandIn_IsNotHandedToTheOwner()
+    public async Task Load_AtAFallback_IsNotSentToTheOwner()
     {
         await _cluster.SetAsync(_cluster.Owner, "written");
         await _cluster.SendAsync(_cluster.Replica, InAnHour, value: null); // the replica has lost its entry
 
-        await AskAsync(_cluster.Replica, PeerOperation.Load);
+        await SendAsync(_cluster.Replica, PeerOperation.Load);
         await _cluster.DisposeAsync(); // completes the work in flight
 
         _loader.Calls.Count.ShouldBe(1);
@@ -161,7 +161,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [InlineData(30, true, false)]
     [InlineData(61, false, true)]
     [InlineData(200, false, false)]
-    public async Task Load_WithRefreshingAndGrace_AgesAtTheReplicaAsAtTheOwner(int seconds, bool serves, bool graces)
+    public async Task Load_WithRefreshingAndStaleIfError_AgesAtTheReplicaAsAtTheOwner(int seconds, bool serves, bool graces)
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group =>
         {
@@ -175,16 +175,16 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Failed("down"));
         cluster.Time.Advance(TimeSpan.FromSeconds(seconds));
 
-        PeerResult kept = await cluster.KeptAtAsync(cluster.Replica);
-        PeerResult loaded = (await AskAsync(cluster.Replica, PeerOperation.Load, cluster)).Results[0];
+        PeerResult stored = await cluster.StoredAtAsync(cluster.Replica);
+        PeerResult loaded = (await SendAsync(cluster.Replica, PeerOperation.Load, cluster)).Results[0];
 
-        (kept.Status is PeerStatus.Found).ShouldBe(serves);
+        (stored.Status is PeerStatus.Found).ShouldBe(serves);
         (loaded.Status is PeerStatus.Found).ShouldBe(serves || graces);
         await _loader.WhenCalledAsync(Cancellation);
         await _loader.WhenCalledAsync(Cancellation); // reloaded, because the refresh is due or the entry has expired
     }
 
-    private Task<PeerReply> AskAsync(string name, PeerOperation operation, ReplicaCluster? cluster = null)
+    private Task<PeerReply> SendAsync(string name, PeerOperation operation, ReplicaCluster? cluster = null)
     {
         cluster ??= _cluster;
         PeerRequest request = cluster.RequestOf(name, new PeerItem(cluster.Key));
@@ -215,7 +215,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
 
             return ValueTask.CompletedTask;
         };
-        return sent.Task.WaitAsync(ScriptedLoader.Patience, Cancellation);
+        return sent.Task.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
     }
 
     private async ValueTask<IReadOnlyList<LoadResult>> LoadManyAsync(

@@ -17,15 +17,15 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     [InlineData("a")]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Update_ThroughAnyNode_IsKeptByTheReplicaAsByTheOwner(string writer)
+    public async Task Update_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
     {
         var created = new CacheValue("40"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 1, created, Cancellation);
         await _cluster.On(writer).AppendAsync(_cluster.Key, new CacheValue("0"u8.ToArray()), Cancellation);
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 5, cancellationToken: Cancellation);
 
-        PeerResult owner = await _cluster.KeptAtAsync(_cluster.Owner);
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult owner = await _cluster.StoredAtAsync(_cluster.Owner);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
 
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("415");
         (replica.Version, replica.Flags, replica.TimeToLive).ShouldBe((owner.Version, 7U, 60_000));
@@ -38,10 +38,10 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
         await _cluster.SetAsync("a", "nut");
 
         await _cluster.On("b").ExpireAsync(_cluster.Key, TimeSpan.FromSeconds(9), Cancellation);
-        (await _cluster.KeptAtAsync(_cluster.Replica)).TimeToLive.ShouldBe(9_000);
+        (await _cluster.StoredAtAsync(_cluster.Replica)).TimeToLive.ShouldBe(9_000);
         await _cluster.On("b").PersistAsync(_cluster.Key, Cancellation);
 
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
         (replica.Status, replica.TimeToLive).ShouldBe((PeerStatus.Found, 0));
     }
 
@@ -49,7 +49,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     public async Task GetAndRemove_LeavesATombstoneAtTheReplica()
     {
         await _cluster.SetAsync("a", "nut");
-        ulong version = (await _cluster.KeptAtAsync(_cluster.Replica)).Version;
+        ulong version = (await _cluster.StoredAtAsync(_cluster.Replica)).Version;
 
         await _cluster.On("b").GetAndRemoveAsync(_cluster.Key, Cancellation);
 
@@ -75,19 +75,19 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     public async Task Update_BelowAVersionOfTheReplica_IsIssuedAboveIt()
     {
         await _cluster.SetAsync("a", "41");
-        ulong higher = (await _cluster.KeptAtAsync(_cluster.Owner)).Version + (1UL << 30);
+        ulong higher = (await _cluster.StoredAtAsync(_cluster.Owner)).Version + (1UL << 30);
         await _cluster.SendAsync(_cluster.Replica, higher, "astray");
 
         (await _cluster.On("b").IncrementAsync(_cluster.Key, cancellationToken: Cancellation)).ShouldBe(42);
 
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
         replica.Version.ShouldBeGreaterThan(higher);
         Encoding.ASCII.GetString(replica.Value.Span).ShouldBe("42");
-        (await _cluster.KeptAtAsync(_cluster.Owner)).Version.ShouldBe(replica.Version);
+        (await _cluster.StoredAtAsync(_cluster.Owner)).Version.ShouldBe(replica.Version);
     }
 
     [Fact]
-    public async Task Update_WhileItsOwnerIsAway_IsAnErrorAndNoStandInsBusiness()
+    public async Task Update_WhileItsOwnerIsAway_FailsWithoutUsingAFallback()
     {
         await _cluster.SetAsync("a", "41");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);

@@ -16,7 +16,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Set_BelowWhatTheReplicaHas_IsIssuedAboveItBeforeItIsAcknowledged()
+    public async Task Set_BelowTheReplicasVersion_IsIssuedAboveItBeforeItIsAcknowledged()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "ahead");
 
@@ -24,13 +24,13 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
             _cluster.Key, new CacheValue("nut"u8.ToArray()), WriteCondition.IfAbsent, Cancellation);
 
         set.Version.ShouldBeGreaterThan(InAnHour);
-        (await _cluster.KeptAtAsync(_cluster.Owner)).Version.ShouldBe(set.Version);
-        (await _cluster.KeptAtAsync(_cluster.Replica)).Version.ShouldBe(set.Version);
+        (await _cluster.StoredAtAsync(_cluster.Owner)).Version.ShouldBe(set.Version);
+        (await _cluster.StoredAtAsync(_cluster.Replica)).Version.ShouldBe(set.Version);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("nut");
     }
 
     [Fact]
-    public async Task Remove_BelowWhatTheReplicaHas_IsIssuedAboveIt()
+    public async Task Remove_BelowTheReplicasVersion_IsIssuedAboveIt()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "ahead");
 
@@ -51,11 +51,11 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
 
         await _cluster.SetAsync(_cluster.Owner, "nut");
 
-        (await _cluster.KeptAtAsync(_cluster.Owner)).Version.ShouldBeLessThan(InAnHour);
+        (await _cluster.StoredAtAsync(_cluster.Owner)).Version.ShouldBeLessThan(InAnHour);
     }
 
     [Fact]
-    public void Entry_BroughtLongAfterItsOwnerHasReturned_IsJudgedByItsVersionAlone() => _cluster.Run(async () =>
+    public void Entry_SentLongAfterItsOwnerHasReturned_IsMergedOnlyByVersion() => _cluster.Run(async () =>
     {
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         await _cluster.SetAsync(_cluster.Replica, "instead");
@@ -70,7 +70,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(ulong.MaxValue)]
     [InlineData(ulong.MaxValue - 1)]
-    public async Task Set_AfterAReplicateOfAVersionThatCannotBe_IsStoredAndFollowsNothing(ulong version)
+    public async Task Set_AfterReplicationOfAnImpossibleVersion_IsStoredAndIgnoresThatVersion(ulong version)
     {
         (await _cluster.SendAsync(_cluster.Owner, version, "nonsense")).Status.ShouldBe(PeerStatus.DeadlineExceeded);
         (await _cluster.SendAsync(_cluster.Owner, version, null)).Status.ShouldBe(PeerStatus.DeadlineExceeded);
@@ -78,12 +78,12 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
         await Task.Run(() => _cluster.SetAsync(_cluster.Owner, "nut"), Cancellation)
             .WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
 
-        (await _cluster.KeptAtAsync(_cluster.Owner)).Version.ShouldBeLessThan(InAnHour);
+        (await _cluster.StoredAtAsync(_cluster.Owner)).Version.ShouldBeLessThan(InAnHour);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("nut");
     }
 
     [Fact]
-    public async Task Set_OvertakenByARemovalWhileItIsSent_DoesNotBringTheKeyBack()
+    public async Task Set_OvertakenByARemovalWhileItIsSent_DoesNotResurrectTheKey()
     {
         // The replica refuses the set because of the removal, whose version is the owner's own.
         var gate = new TaskCompletionSource();
@@ -102,7 +102,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Clear_OfAllOrOfATag_HidesTheReplicasEntries(bool isTag)
+    public async Task Clear_OfAllOrOfATag_InvalidatesTheReplicasEntries(bool isTag)
     {
         await SetTaggedAsync(_cluster);
 
@@ -116,7 +116,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Clear_WhileAnEntryIsOnItsWayToAReplicaWhoseClockIsBehind_HidesItThereToo(bool isTag)
+    public async Task Clear_WhileAnEntryIsOnItsWayToAReplicaWhoseClockIsBehind_InvalidatesItThereToo(bool isTag)
     {
         // The owner's clock is ahead, so its entry is above the watermark that the replica's clock gives the clear.
         string owner = _cluster.Owner;
@@ -136,7 +136,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_ToAFloorMoreThanADayAhead_HidesNothingThatComesLater()
+    public async Task Clear_ToAWatermarkMoreThanADayAhead_InvalidatesNothingThatComesLater()
     {
         var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
         PeerItem item = default(PeerItem) with { State = new PeerEntryState(ulong.MaxValue) };
@@ -151,7 +151,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Set_BelowTheFloorOfAReplicaWhoseClockIsAhead_IsIssuedAboveIt(bool isTag)
+    public async Task Set_BelowTheWatermarkOfAReplicaWhoseClockIsAhead_IsIssuedAboveIt(bool isTag)
     {
         // Only the replica, whose clock is ahead, got the clear: the others were unreachable.
         string replica = _cluster.Replica;
@@ -166,9 +166,9 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
 
         await SetTaggedAsync(cluster);
 
-        PeerResult kept = await cluster.KeptAtAsync(cluster.Owner);
+        PeerResult stored = await cluster.StoredAtAsync(cluster.Owner);
         (await cluster.TextAtAsync(replica)).ShouldBe("nut");
-        (await cluster.KeptAtAsync(replica)).Version.ShouldBe(kept.Version);
+        (await cluster.StoredAtAsync(replica)).Version.ShouldBe(stored.Version);
     }
 
     private static Task SetTaggedAsync(ReplicaCluster cluster) => cluster.On(cluster.Owner).SetAsync(

@@ -18,13 +18,13 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [InlineData("a")]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Set_ThroughAnyNode_IsKeptByTheReplicaAsByTheOwner(string writer)
+    public async Task Set_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
     {
         var value = new CacheValue("nut"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).SetAsync(_cluster.Key, value, Cancellation);
 
-        PeerResult owner = await _cluster.KeptAtAsync(_cluster.Owner);
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult owner = await _cluster.StoredAtAsync(_cluster.Owner);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
 
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("nut");
         (replica.Version, replica.Flags, replica.TimeToLive).ShouldBe((owner.Version, 7U, 60_000));
@@ -32,20 +32,20 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithTheGroupsJitter_EndsAtTheSameTimeEverywhere()
+    public async Task Set_WithTheGroupsJitter_ExpiresAtTheSameTimeEverywhere()
     {
         await using var cluster = new ReplicaCluster(
             ReplicaCluster.Group.With(group => group.TimeToLive = TimeSpan.FromMinutes(10)));
 
         await cluster.SetAsync(cluster.Other, "nut");
 
-        long remaining = (await cluster.KeptAtAsync(cluster.Owner)).TimeToLive;
+        long remaining = (await cluster.StoredAtAsync(cluster.Owner)).TimeToLive;
         remaining.ShouldBeInRange(540_000, 599_999);
-        (await cluster.KeptAtAsync(cluster.Replica)).TimeToLive.ShouldBe(remaining);
+        (await cluster.StoredAtAsync(cluster.Replica)).TimeToLive.ShouldBe(remaining);
     }
 
     [Fact]
-    public async Task Set_WithATimeToIdle_IsLetGoByTheReplicaThatNobodyReads()
+    public async Task Set_WithATimeToIdle_ExpiresAtTheReplicaThatNobodyReads()
     {
         var value = new CacheValue("nut"u8.ToArray()) { TimeToIdle = TimeSpan.FromSeconds(10) };
         await _cluster.On("a").SetAsync(_cluster.Key, value, Cancellation);
@@ -57,7 +57,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_IfItHasAVersion_IsKeptByTheReplicaIfItIsKept()
+    public async Task Set_ConditionalOnAVersion_IsReplicatedOnlyIfApplied()
     {
         await _cluster.SetAsync("a", "nut");
         ulong version = (await _cluster.On("a").GetIfPresentAsync(_cluster.Key, Cancellation))!.Value.Version;
@@ -68,7 +68,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
         SetResult set = await _cluster.On("b").TrySetAsync(
             _cluster.Key, new CacheValue("cone"u8.ToArray()), WriteCondition.IfVersion(version), Cancellation);
 
-        PeerResult replica = await _cluster.KeptAtAsync(_cluster.Replica);
+        PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("cone");
         replica.Version.ShouldBe(set.Version);
     }
@@ -80,7 +80,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     public async Task Remove_ThroughAnyNode_StaysRemovedAtTheReplica(string writer)
     {
         await _cluster.SetAsync("a", "nut");
-        ulong before = (await _cluster.KeptAtAsync(_cluster.Owner)).Version;
+        ulong before = (await _cluster.StoredAtAsync(_cluster.Owner)).Version;
 
         await _cluster.RemoveAsync(writer);
 
@@ -92,7 +92,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Remove_OfWhatTheOwnerHasLetGo_RemovesWhatTheReplicaHas()
+    public async Task Remove_OfAnEntryThatTheOwnerDropped_RemovesItAtTheReplica()
     {
         await _cluster.SendAsync(_cluster.Replica, 7, "left behind");
 
@@ -176,7 +176,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Write_ThatComesBehindItsTombstonesLife_IsRefusedByTheReplica()
+    public async Task Write_ThatArrivesAfterTheTombstoneLifetime_IsRejectedByTheReplica()
     {
         PeerRequest request = _cluster.RequestOf(
             _cluster.Replica, new PeerItem(_cluster.Key) { State = new PeerEntryState(7) });
@@ -200,7 +200,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [Theory]
     [InlineData(2, 2)]
     [InlineData(3, 2)]
-    public async Task Set_WithMoreReplicas_IsKeptByAsManyAsThereAre(int replicas, int kept)
+    public async Task Set_WithMoreReplicas_IsStoredByAllAvailableReplicas(int replicas, int stored)
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = replicas));
 
@@ -211,7 +211,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
             (await cluster.TextAtAsync(name)).ShouldBe("nut");
         }
 
-        cluster.On(cluster.Owner).Statistics.Replicas.Replicated.ShouldBe(kept);
+        cluster.On(cluster.Owner).Statistics.Replicas.Replicated.ShouldBe(stored);
     }
 
     [Fact]
@@ -229,9 +229,9 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     {
         foreach (string name in (string[])["a", "b", "c"])
         {
-            KeyExplanation told = await _cluster.On(name).ExplainAsync(_cluster.Key, Cancellation);
+            KeyExplanation explanation = await _cluster.On(name).ExplainAsync(_cluster.Key, Cancellation);
 
-            told.Replicas.Select(member => member.Name).ShouldBe([_cluster.Replica]);
+            explanation.Replicas.Select(member => member.Name).ShouldBe([_cluster.Replica]);
         }
     }
 }

@@ -11,7 +11,7 @@ public sealed class SlotSetTests
     private static readonly SlotSet Right = SlotSet.Of([63, 100, Last]);
 
     [Fact]
-    public void Operators_OfTwoSets_GiveWhatIsInBothInOneAndInTheFirstAlone()
+    public void Operators_OfTwoSets_ReturnIntersectionUnionAndDifference()
     {
         (Left & Right).Slots().ShouldBe([63, Last]);
         (Left | Right).Slots().ShouldBe([0, 63, 64, 100, Last]);
@@ -21,7 +21,7 @@ public sealed class SlotSetTests
     }
 
     [Fact]
-    public void Where_TakesThoseOfItsSlotsThatTheConditionHoldsFor()
+    public void Where_WithAPredicate_ReturnsMatchingSlots()
     {
         SlotSet odd = Left.Where(slot => slot % 2 != 0);
 
@@ -30,7 +30,7 @@ public sealed class SlotSetTests
     }
 
     [Fact]
-    public void Bytes_GiveTheSameSet_AndOtherBytesNone()
+    public void Bytes_OfASet_RoundTripAndInvalidBytesAreRejected()
     {
         SlotSet.FromBytes(Left.ToBytes()).Slots().ShouldBe(Left.Slots());
         SlotSet.FromBytes(new byte[7]).IsEmpty.ShouldBeTrue();

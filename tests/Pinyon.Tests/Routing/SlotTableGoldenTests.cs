@@ -16,13 +16,13 @@ public sealed class SlotTableGoldenTests
 
     [Theory]
     [MemberData(nameof(Golden))]
-    public void Table_KnownMembers_NeverChanges(string members, ulong fingerprint, ulong owners, ulong standIns)
+    public void Table_KnownMembers_NeverChanges(string members, ulong fingerprint, ulong owners, ulong fallbacks)
     {
         var table = new SlotTable(new MembershipSnapshot(members.Split(' ').Select(Parse)));
 
         table.RingChecksum.ShouldBe(fingerprint);
         HashOf(table.OwnerOf).ShouldBe(owners);
-        HashOf(table.FallbackOf).ShouldBe(standIns);
+        HashOf(table.FallbackOf).ShouldBe(fallbacks);
     }
 
     // The hash of one byte for each slot, the member's index in the order of names.

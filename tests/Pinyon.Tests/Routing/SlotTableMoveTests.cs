@@ -16,7 +16,7 @@ public sealed class SlotTableMoveTests
     {
         MembershipSnapshot members = Clusters.Equal(count);
 
-        SlotMoves moves = Moves(members, members.Members[count / 2].Name, CappedRing.Uncapped);
+        SlotMovement moves = Moves(members, members.Members[count / 2].Name, CappedRing.Uncapped);
 
         moves.Unavoidable.ShouldBeGreaterThan(0);
         moves.Moved.ShouldBe(moves.Unavoidable);
@@ -34,8 +34,8 @@ public sealed class SlotTableMoveTests
 
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
-            string owner = SlotMoves.NameOfOwner(after, slot);
-            owner.ShouldBeOneOf(SlotMoves.NameOfOwner(before, slot), "joiner");
+            string owner = SlotMovement.NameOfOwner(after, slot);
+            owner.ShouldBeOneOf(SlotMovement.NameOfOwner(before, slot), "joiner");
         }
     }
 
@@ -49,7 +49,7 @@ public sealed class SlotTableMoveTests
         var random = new Random(seed);
         MembershipSnapshot members = Clusters.Weighted(random.Next(3, 50), _ => random.Next(1, 5), $"w{seed}-");
 
-        double worst = SlotMoves.OfEveryLeave(members).Max(moves => moves.Ratio);
+        double worst = SlotMovement.OfEveryLeave(members).Max(moves => moves.Ratio);
         worst.ShouldBeLessThanOrEqualTo(1.2, $"seed {seed}, {members.Members.Length} members");
     }
 
@@ -60,7 +60,7 @@ public sealed class SlotTableMoveTests
     {
         MembershipSnapshot members = Clusters.Weighted(100, i => 1 + (i % 4));
 
-        SlotMoves[] leaves = [.. SlotMoves.OfEveryLeave(members)];
+        SlotMovement[] leaves = [.. SlotMovement.OfEveryLeave(members)];
 
         double unavoidable = leaves.Sum(moves => moves.Unavoidable);
         unavoidable.ShouldBe(KeySlot.Count);
@@ -70,11 +70,11 @@ public sealed class SlotTableMoveTests
     [Fact]
     public void Leave_TheOnlyOther_MovesOnlyTheLeaversSlots()
     {
-        SlotMoves moves = Moves(Clusters.Equal(2), "node1", SlotTable.CapPercent);
+        SlotMovement moves = Moves(Clusters.Equal(2), "node1", SlotTable.CapPercent);
 
         moves.Moved.ShouldBe(moves.Unavoidable);
     }
 
-    private static SlotMoves Moves(MembershipSnapshot members, string name, int cap) =>
-        SlotMoves.Between(new SlotTable(members, cap), new SlotTable(members.Without(name), cap), name);
+    private static SlotMovement Moves(MembershipSnapshot members, string name, int cap) =>
+        SlotMovement.Between(new SlotTable(members, cap), new SlotTable(members.Without(name), cap), name);
 }

@@ -6,7 +6,7 @@ namespace Pinyon.Tests.Routing;
 public sealed class SlotTableReplicaTests
 {
     [Fact]
-    public void StandInOf_OneMember_IsNone()
+    public void FallbackOf_OneMember_IsNone()
     {
         var table = new SlotTable(Clusters.Equal(1));
 
@@ -19,7 +19,7 @@ public sealed class SlotTableReplicaTests
     [InlineData(3)]
     [InlineData(17)]
     [InlineData(50)]
-    public void StandInOf_EverySlot_IsItsOwnerInTheTableWithoutItsOwner(int count)
+    public void FallbackOf_EverySlot_IsItsOwnerInTheTableWithoutItsOwner(int count)
     {
         var table = new SlotTable(Clusters.Weighted(count, i => 1 + (i % 3)));
         var without = table.Members.Members
@@ -27,11 +27,11 @@ public sealed class SlotTableReplicaTests
 
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
-            string owner = SlotMoves.NameOfOwner(table, slot);
-            string standIn = table.Members.Members[table.FallbackOf(slot)].Name;
+            string owner = SlotMovement.NameOfOwner(table, slot);
+            string fallback = table.Members.Members[table.FallbackOf(slot)].Name;
 
-            standIn.ShouldNotBe(owner);
-            standIn.ShouldBe(SlotMoves.NameOfOwner(without[owner], slot));
+            fallback.ShouldNotBe(owner);
+            fallback.ShouldBe(SlotMovement.NameOfOwner(without[owner], slot));
         }
     }
 
@@ -78,9 +78,9 @@ public sealed class SlotTableReplicaTests
     {
         while (table.Members.Members.Length > 1)
         {
-            MembershipSnapshot rest = table.Members.Without(SlotMoves.NameOfOwner(table, slot));
+            MembershipSnapshot rest = table.Members.Without(SlotMovement.NameOfOwner(table, slot));
             table = new SlotTable(rest);
-            yield return SlotMoves.NameOfOwner(table, slot);
+            yield return SlotMovement.NameOfOwner(table, slot);
         }
     }
 }

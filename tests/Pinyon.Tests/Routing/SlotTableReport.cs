@@ -6,8 +6,8 @@ namespace Pinyon.Tests.Routing;
 [Trait("Tier", "full")]
 public sealed class SlotTableReport(ITestOutputHelper output)
 {
-    private const double MostMaxOverMean = 1.10;
-    private const double MostMovedOverUnavoidable = 1.20;
+    private const double MaxOverMeanLimit = 1.10;
+    private const double MovedOverUnavoidableLimit = 1.20;
 
     // 92 is the worst of all: there a leave raises every cap by three slots at once, which is 1.5 % of them.
     private static readonly int[] Counts = [2, 3, 5, 10, 20, 50, 92, 100];
@@ -29,9 +29,9 @@ public sealed class SlotTableReport(ITestOutputHelper output)
             output.WriteLine(
                 $"| {count} | {uncapped:F2} | {capped:F2} | {leaves.Average():F3} | {leaves.Max():F3} "
                     + $"| {joins.Average():F3} | {joins.Max():F3} |");
-            capped.ShouldBeLessThanOrEqualTo(MostMaxOverMean, $"{count} members");
-            leaves.Max().ShouldBeLessThanOrEqualTo(MostMovedOverUnavoidable, $"a leave of {count} members");
-            joins.Max().ShouldBeLessThanOrEqualTo(MostMovedOverUnavoidable, $"a join to {count} members");
+            capped.ShouldBeLessThanOrEqualTo(MaxOverMeanLimit, $"{count} members");
+            leaves.Max().ShouldBeLessThanOrEqualTo(MovedOverUnavoidableLimit, $"a leave of {count} members");
+            joins.Max().ShouldBeLessThanOrEqualTo(MovedOverUnavoidableLimit, $"a join to {count} members");
         }
     }
 
@@ -41,7 +41,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
         TimeProvider time = TimeProvider.System;
         var members = Clusters.Equal(100);
         double best = double.MaxValue;
-        double bestStandIn = double.MaxValue;
+        double bestFallback = double.MaxValue;
         for (int round = 0; round < 20; round++)
         {
             long start = time.GetTimestamp();
@@ -50,17 +50,17 @@ public sealed class SlotTableReport(ITestOutputHelper output)
 
             start = time.GetTimestamp();
             table.FallbackOf(0).ShouldNotBe(table.OwnerOf(0));
-            bestStandIn = Math.Min(bestStandIn, time.GetElapsedTime(start).TotalMilliseconds);
+            bestFallback = Math.Min(bestFallback, time.GetElapsedTime(start).TotalMilliseconds);
         }
 
-        output.WriteLine($"100 members: table {best:F2} ms, fallbacks of one member {bestStandIn:F2} ms (best of 20)");
+        output.WriteLine($"100 members: table {best:F2} ms, fallbacks of one member {bestFallback:F2} ms (best of 20)");
     }
 
     private static IEnumerable<double> Leaves(MembershipSnapshot members) =>
-        SlotMoves.OfEveryLeave(members).Select(moves => moves.Ratio);
+        SlotMovement.OfEveryLeave(members).Select(moves => moves.Ratio);
 
     private static IEnumerable<double> Joins(SlotTable table) => Enumerable.Range(0, 10).Select(
-        i => SlotMoves.Between(new SlotTable(table.Members.With($"joiner-{i}")), table, $"joiner-{i}").Ratio);
+        i => SlotMovement.Between(new SlotTable(table.Members.With($"joiner-{i}")), table, $"joiner-{i}").Ratio);
 
     private static SlotTable TableOf(int count, string name, int cap = SlotTable.CapPercent) =>
         new(Clusters.Equal(count, name), cap);

@@ -114,7 +114,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Table_MoreMembersThanSlots_IsRefused()
+    public void Table_MoreMembersThanSlots_IsRejected()
     {
         MembershipSnapshot members = Clusters.Equal(KeySlot.Count + 1);
 

@@ -41,7 +41,7 @@ public sealed class StrictUtf8Tests
             .ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
 
     [Fact]
-    public void GetBytes_OfNoText_IsTheCallersFault() =>
+    public void GetBytes_OfNull_Throws() =>
         Should.Throw<ArgumentNullException>(() => StrictUtf8.GetBytes(null!));
 
     [Fact]

@@ -168,7 +168,7 @@ public sealed class HybridClockTests
     [Theory]
     [InlineData(ulong.MaxValue)]
     [InlineData(ulong.MaxValue - 1)]
-    public void Next_AboveTheLastNumbers_StandsStillAtTheLast(ulong above)
+    public void Next_AboveTheMaxVersions_SaturatesAtTheMax(ulong above)
     {
         var clock = new HybridClock(_time);
 

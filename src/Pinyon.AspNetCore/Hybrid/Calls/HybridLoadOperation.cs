@@ -230,7 +230,7 @@ internal sealed class HybridLoadOperation<T>(
     private async ValueTask<LocalFlightResult<T>> StoreAsync(HybridCall call, T value, EntryLifetime lifetime)
     {
         (TypedL1Entry<T>? entry, PeerItem? item) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
-        long arrivals = components.Flights.LastSequence;
+        long lastSequence = components.Flights.LastSequence;
         ulong version = _leaseToken == 0 ? _startVersion : _leaseToken;
         bool isCurrent = !_call.WritesCluster;
         if (_leaseToken != 0)
@@ -253,7 +253,7 @@ internal sealed class HybridLoadOperation<T>(
         }
 
         _tiers.L1.ReportEvictions();
-        if (isCurrent && !_tiers.IsInvalidated(lifetime, version)) flight.ValidThroughSequence = arrivals;
+        if (isCurrent && !_tiers.IsInvalidated(lifetime, version)) flight.ValidThroughSequence = lastSequence;
         return new LocalFlightResult<T>(value, entry);
     }
 

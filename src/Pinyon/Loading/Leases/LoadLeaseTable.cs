@@ -73,9 +73,9 @@ internal sealed class LoadLeaseTable(
             if (request.Operation is PeerOperation.RenewLoadLease) return new PeerResult(Renew(item));
             if (request.Operation is PeerOperation.ReleaseLoadLease) return new PeerResult(Release(item));
             LoadLeaseFlags flags = releaseFlags & LoadLeaseFlags.Failed;
-            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } answer)
+            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } acquireResult)
             {
-                return answer;
+                return acquireResult;
             }
 
             if (releaseFlags.HasFlag(LoadLeaseFlags.ReleaseAllWaiters))

@@ -12,5 +12,5 @@ internal interface ILeaseHolderLink
     bool IsClosed { get; }
 
     /// <inheritdoc cref="IPeer.SendAsync"/>
-    ValueTask<PeerReply> AskAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
+    ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 }

@@ -67,7 +67,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
-                    : LookUp(group, view, request, readLease, reply.NextIndex, maxValueBytes);
+                    : Lookup(group, view, request, readLease, reply.NextIndex, maxValueBytes);
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
@@ -155,7 +155,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         }
     }
 
-    private PeerResult? LookUp(
+    private PeerResult? Lookup(
         LocalGroup group, ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
     {
         PeerItem item = request.Items[index];

@@ -14,12 +14,12 @@ public sealed class GroupConfigurationTests
     [Fact]
     public void GroupOptionTable_DocumentedDefaults_AreTheRealOnes()
     {
-        ConfiguredGroup plain = new Scene().OptionsOf("--groups", "a;eviction=midpoint-lru").Groups[0];
+        ConfiguredGroup plain = new TestMachine().OptionsOf("--groups", "a;eviction=midpoint-lru").Groups[0];
         foreach ((string key, string? value, _) in GroupOptionTable.All.Where(option => option.Default is not null))
         {
             string policy = key is "Eviction" ? "" : ";eviction=midpoint-lru";
             ConfiguredGroup group =
-                new Scene().OptionsOf("--groups", $"a{policy};{GroupList.GetOptionName(key)}={value}").Groups[0];
+                new TestMachine().OptionsOf("--groups", $"a{policy};{GroupList.GetOptionName(key)}={value}").Groups[0];
 
             group.Options.ShouldBeEquivalentTo(key is "Eviction" ? new GroupOptions { Name = "a" } : plain.Options);
             (group.CheckKey, group.MaxValueBytes).ShouldBe((plain.CheckKey, plain.MaxValueBytes));
@@ -31,7 +31,7 @@ public sealed class GroupConfigurationTests
     [InlineData("appsettings.json", """{"pinyon": {"groups": #}, "Groups": {"of": "another program"}}""")]
     public void Read_GroupsAsObjects_AreTheSameAsTheList(string file, string frame, params string[] flags)
     {
-        using Scene scene = new Scene().WithFile(file, frame.Replace("#", """
+        using TestMachine scene = new TestMachine().WithFile(file, frame.Replace("#", """
             { "z:1": {"TimeToLive": "1m", "MaxEntries": 7, "enable-near-cache": false,
                       "near_cache_min_reads_per_second": 2.5, "TimeToIdle": null,}, // a comment
               "a": {} }
@@ -40,14 +40,14 @@ public sealed class GroupConfigurationTests
 
         const string List = "z:1;ttl=1m;max-entries=7;near-cache=off;near-cache-min-reads=2.5,a";
         groups.ShouldBeEquivalentTo(
-            new Scene().OptionsOf("--groups", List).Groups.Select(group => group.Options).ToArray());
+            new TestMachine().OptionsOf("--groups", List).Groups.Select(group => group.Options).ToArray());
         (groups[0].MaxEntries, groups[0].NearCacheMinReadsPerSecond).ShouldBe((7, 2.5));
     }
 
     [Fact]
     public void Read_ManyMistakesInAFile_NamesThemAll()
     {
-        using Scene scene = new Scene().WithFile("c.json", """
+        using TestMachine scene = new TestMachine().WithFile("c.json", """
             {"Groups": {
               "a": {"MaxEntrys": 1, "Ttl": "1s", "TimeToIdle": [1], "ReplicaCount": 9, "MidpointOldTime": "1s"},
               "b": "file:.",
@@ -85,12 +85,12 @@ public sealed class GroupConfigurationTests
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionFile": "Password=secret"}}""")]
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionEnv": "Password=secret"}}""")]
     public void Read_MistakeNearAPassword_DoesNotRepeatIt(string groups) =>
-        new Scene().ErrorsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
+        new TestMachine().ErrorsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
 
     [Fact]
     public void Read_SqlGroup_TakesItsDescriptorsFromClients()
     {
-        using var scene = new Scene { MaxDescriptors = 4096 };
+        using var scene = new TestMachine { MaxDescriptors = 4096 };
         const string Groups = """{"a": {"From": "mysql", "Query": "SELECT @key", "Connection": "Password=secret"}}""";
 
         ServerOptions options = scene.OptionsOf("--groups", Groups);
@@ -102,7 +102,7 @@ public sealed class GroupConfigurationTests
     [Fact]
     public void Read_Policy_IsThatOfGroupsThatNameNone()
     {
-        ServerOptions options = new Scene().OptionsOf(
+        ServerOptions options = new TestMachine().OptionsOf(
             "--eviction", "midpoint-lru", "--midpoint-old-percent", "50%", "--midpoint-old-time", "0s", "--demo",
             "--groups", "a;eviction=w-tinylfu,b;midpoint-old-percent=37;midpoint-old-time=2s");
         using var groups = new ServerGroups(options, TimeProvider.System);
@@ -118,13 +118,13 @@ public sealed class GroupConfigurationTests
         "--midpoint-old-percent must be from 5 to 95, not 96.")]
     [InlineData("--eviction x --midpoint-old-percent 9",
         "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
-    public void Read_WrongPolicy_IsOneSentence(string line, string sentence) =>
-        new Scene().ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
+    public void Read_WrongPolicy_IsOneErrorMessage(string line, string sentence) =>
+        new TestMachine().ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
 
     [Fact]
     public void Read_CheckBesideANode_NeedsNeitherItsPortsNorItsMemory()
     {
-        using var scene = new Scene { Probe = _ => "is taken" };
+        using var scene = new TestMachine { Probe = _ => "is taken" };
 
         scene.ErrorsOf("--memory", "6GB").Length.ShouldBe(3);
         scene.ErrorsOf("--memory", "6GB", "--check").ShouldBeEmpty();

@@ -10,7 +10,7 @@ public sealed class GroupListTests
     public void Parse_GroupsOfEachKind_ReadsThemAll()
     {
         string directory = AppContext.BaseDirectory;
-        ServerOptions options = new Scene().OptionsOf(
+        ServerOptions options = new TestMachine().OptionsOf(
             "--groups",
             "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh-after=30s;eviction=s3-fifo, "
             + $"docs=file:{directory}, "
@@ -58,11 +58,11 @@ public sealed class GroupListTests
         Traits = ["Tier", "integration"])]   // loads the SQLite library of the system
     [InlineData("a=mysql;query=@key;connection-file=none", "connection-file names 'none', which does not exist")]
     [InlineData("{\"a\": ", "is not valid JSON: the error is in line 1", "")]
-    public void Parse_OneMistake_IsTold(string text, string problem, string group = "(group 'a') ") =>
-        new Scene().ErrorsOf("--groups", text)
+    public void Parse_OneMistake_IsReported(string text, string problem, string group = "(group 'a') ") =>
+        new TestMachine().ErrorsOf("--groups", text)
             .ShouldBe([$"--groups {group}{problem}{(problem.EndsWith('?') ? "" : ".")}"]);
 
     [Fact]
-    public void Parse_ManyMistakes_TellsEach() =>
-        new Scene().ErrorsOf("--groups", "a;ttl=x;share=y,b=z").Length.ShouldBe(3);
+    public void Parse_ManyMistakes_ReportsEach() =>
+        new TestMachine().ErrorsOf("--groups", "a;ttl=x;share=y,b=z").Length.ShouldBe(3);
 }

@@ -9,7 +9,7 @@ public sealed class SmallFileTests : IDisposable
 {
     private const string NoFile = "cannot be read: it is a pipe or a device, not a regular file";
 
-    private static readonly TimeSpan Long = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(20);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-files-");
 
@@ -85,7 +85,7 @@ public sealed class SmallFileTests : IDisposable
     [Fact]
     public async Task Read_Pipe_IsRefusedAtOnce()
     {
-        await OddFiles.MakePipeAsync(Path);
+        await SpecialFiles.MakePipeAsync(Path);
 
         (await ReadAsync(Path)).Errors.ShouldBe([NoFile]);
     }
@@ -93,7 +93,7 @@ public sealed class SmallFileTests : IDisposable
     [Fact]
     public async Task Read_Socket_IsRefused()
     {
-        using Socket socket = OddFiles.MakeSocket(Path);
+        using Socket socket = SpecialFiles.MakeSocket(Path);
 
         (await ReadAsync(Path)).Errors.ShouldBe(["cannot be read: it is a socket or a device, not a file"]);
     }
@@ -106,5 +106,5 @@ public sealed class SmallFileTests : IDisposable
 
     private static Task<Parsed<byte[]>> ReadAsync(string path) =>
         Task.Run(() => SmallFile.Read(path), TestContext.Current.CancellationToken)
-            .WaitAsync(Long, TestContext.Current.CancellationToken);
+            .WaitAsync(LongTimeout, TestContext.Current.CancellationToken);
 }

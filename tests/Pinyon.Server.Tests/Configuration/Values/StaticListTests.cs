@@ -29,11 +29,11 @@ public sealed class StaticListTests
     [InlineData("n1=h:1,n1=h:2", "names two members 'n1'")]
     [InlineData("n1=h:1,n1=h:1", "names two members 'n1'")]
     [InlineData("n1=h:1,n2=H:1", "puts 'n1' and 'n2' at one address, H:1")]
-    public void Parse_OneMistake_IsTold(string text, string problem) =>
+    public void Parse_OneMistake_IsReported(string text, string problem) =>
         StaticList.Parse(text).Errors.ShouldBe([problem]);
 
     [Fact]
-    public void Parse_ManyMistakes_TellsEach() => StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Errors.ShouldBe(
+    public void Parse_ManyMistakes_ReportsEach() => StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Errors.ShouldBe(
     [
         "takes entries of the form NAME=HOST:PORT, not 'x'",
         "puts 'n1' and 'n2' at one address, h:1",

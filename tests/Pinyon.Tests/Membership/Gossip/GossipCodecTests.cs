@@ -27,7 +27,7 @@ public sealed class GossipCodecTests
     };
 
     [Fact]
-    public void Read_WhatWasWritten_IsTheSame()
+    public void Read_WrittenMessage_RoundTrips()
     {
         byte[] bytes = GossipCodec.Write(Message, "ours");
 
@@ -40,7 +40,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Read_OfAnotherCluster_SaysSo() =>
+    public void Read_OfAnotherCluster_ReportsTheMismatch() =>
         GossipCodec.Read(GossipCodec.Write(Message, "theirs"), "ours", out _).ShouldBe(GossipError.ClusterMismatch);
 
     [Theory]

@@ -14,7 +14,7 @@ public sealed class GossipFaultsTests
     private const long Healing = 60_000;
 
     [Fact]
-    public void Members_AmongAllFaults_KeepTheRulesAndAgreeInTheEnd()
+    public void Members_UnderRandomFaults_KeepTheInvariantsAndConverge()
     {
         for (int seed = 0; seed < Tier.Size(usual: Seeds / 5, full: Seeds); seed++)
         {
@@ -26,13 +26,13 @@ public sealed class GossipFaultsTests
             {
                 Disturb(world);
                 world.Run(500 + world.Random.Next(4_000));
-                watch.Look().ShouldBeNull($"seed {seed}");
+                watch.FindViolation().ShouldBeNull($"seed {seed}");
             }
 
             (world.Loss, world.Duplication, world.MaxDelay, world.Passes) = (0, 0, 2, static (_, _) => true);
             long took = world.RunUntil(() => world.Agree(), Healing);
 
-            watch.Look().ShouldBeNull($"seed {seed}");
+            watch.FindViolation().ShouldBeNull($"seed {seed}");
             took.ShouldBeLessThan(Healing, $"seed {seed}: {Describe(world)}");
         }
     }
@@ -116,7 +116,7 @@ public sealed class GossipFaultsTests
 
         /// <summary>Checks all members.</summary>
         /// <returns>A description of the violation, or null if there is none.</returns>
-        public string? Look()
+        public string? FindViolation()
         {
             foreach (SimulatedMember member in world.Running)
             {

@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Membership.Gossip;
 public sealed class GossipJoinTests(ITestOutputHelper output)
 {
     [Fact]
-    public void Start_WhoseMessagesAreLostForFourSeconds_JoinsBeforeItWouldGoOnAlone()
+    public void Start_WhoseMessagesAreLostForFourSeconds_JoinsBeforeTheJoinTimeout()
     {
         var world = new GossipWorld(1);
         world.StartMany(1);

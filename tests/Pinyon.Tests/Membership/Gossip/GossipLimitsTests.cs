@@ -12,7 +12,7 @@ public sealed class GossipLimitsTests
     private readonly GossipNode _node = new(new Member("self", "10.0.0.1:1") { RunId = 1 }, 1, [], new Random(1), 0);
 
     [Fact]
-    public void Receive_MoreMembersThanThereMayBe_KeepsTheFirst()
+    public void Receive_MoreThanTheMaxMembers_RetainsTheFirst()
     {
         for (int i = 0; i < 110; i++)
         {
@@ -45,7 +45,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Receive_MorePingRequestsThanCanWait_LeavesOutTheRest()
+    public void Receive_MoreThanTheMaxPendingPingRequests_DropsTheRest()
     {
         var rumor = new Rumor(new Member("subject", "10.0.0.3:1"), 1);
         _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);
@@ -57,7 +57,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Receive_MemberThatDiesAndReturnsAllTheTime_IsNotPingedInPlaceOfOthers()
+    public void Receive_FlappingMember_DoesNotStarvePingsOfOthers()
     {
         for (ulong i = 1; i <= 200; i++)
         {
@@ -94,14 +94,14 @@ public sealed class GossipLimitsTests
     [InlineData(0, 0, 60_000, 1)]
     [InlineData(0, 0, 1, 17)]
     [InlineData(0, 0, 200, 16)]
-    public void Read_RumorWithMoreTextThanAMemberHas_IsDamaged(int accuser, int zone, int door, int doors)
+    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone, int endpoint, int doors)
     {
         // Such a rumor would fill every message that spreads it, and the memory of all members.
         Member subject = new("subject", "10.0.0.3:1")
         {
             Zone = new string('x', zone),
             ClientEndpoints = Enumerable.Range(0, doors).ToImmutableSortedDictionary(
-                i => new string((char)('a' + i), door), _ => Sender.Address),
+                i => new string((char)('a' + i), endpoint), _ => Sender.Address),
         };
 
         Read(new Rumor(subject, 1, new string('x', accuser))).ShouldBe(GossipError.Malformed);

@@ -92,7 +92,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
     [Theory]
     [MemberData(nameof(Silences), DisableDiscoveryEnumeration = true)]
-    public async Task Join_WithoutAnAnswer_SaysWhy(Exception? fault, string reason)
+    public async Task Join_WithoutAReply_LogsTheReason(Exception? fault, string reason)
     {
         var log = new RecordedLog();
         var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [B.Address] };
@@ -117,17 +117,17 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         Pass(TimeSpan.FromSeconds(5));
         await join;
 
-        var rival = new Member(A.Name, "rival.test:1") { RunId = 7 };
-        Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(rival, 1)] });
+        var conflicting = new Member(A.Name, "rival.test:1") { RunId = 7 };
+        Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(conflicting, 1)] });
         Receive(
-            source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(rival), Subject = A.Name });
+            source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(conflicting), Subject = A.Name });
 
         source.NameConflict.IsCancellationRequested.ShouldBeTrue();
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
     }
 
     [Fact]
-    public async Task Join_OfAnotherCluster_SaysWhoRefusedIt()
+    public async Task Join_OfAnotherCluster_LogsWhichMemberRejectedIt()
     {
         var log = new RecordedLog();
         await using GossipMembership a = Start(A);
@@ -145,7 +145,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     [Theory]
     [InlineData(long.MaxValue)]
     [InlineData(24 * 60 * 60 * 1_000L)]
-    public async Task Member_SaidToBeDeadWithTheHighestIncarnation_RefutesIt(long ahead)
+    public async Task Member_DeclaredDeadWithTheHighestIncarnation_RefutesIt(long ahead)
     {
         await using GossipMembership a = Start(A);
         await using GossipMembership b = Start(B, A.Address);

@@ -42,7 +42,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     [InlineData(true, 3_000_000)]
     [InlineData(false, 0)]
     [InlineData(false, 3_000_000)]
-    public void Start_AfterItsFormerSelfWasKilled_TakesItsPlace(bool isSameAddress, long clockOfFormerAhead)
+    public void Start_AfterItsPreviousProcessWasKilled_ReplacesIt(bool isSameAddress, long clockOfFormerAhead)
     {
         var world = new GossipWorld(2);
         world.StartMany(3);
@@ -62,7 +62,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Start_AfterItsFormerSelfWasKilled_NeedsNoSeed(bool isSeedDead)
+    public void Start_AfterItsPreviousProcessWasKilled_NeedsNoSeed(bool isSeedDead)
     {
         List<long> times = [];
         for (int seed = 0; seed < 50; seed++)
@@ -86,7 +86,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Split_WithOneNameOnBothSides_LeavesTheYounger()
+    public void Partition_WithOneNameOnBothSides_OnlyTheYoungerNodeRemains()
     {
         var world = new GossipWorld(3);
         world.StartMany(4);

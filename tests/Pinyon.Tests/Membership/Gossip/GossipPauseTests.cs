@@ -10,7 +10,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(10)]
-    public void Split_OfNinetySeconds_HealsInTwelve(int count)
+    public void Partition_OfNinetySeconds_HealsInTwelve(int count)
     {
         List<long> times = [];
         for (int seed = 0; seed < 20; seed++)
@@ -32,7 +32,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Split_AfterManyDeathsOfLongAgo_StillHealsInTwelveSeconds()
+    public void Partition_AfterManyOldDeaths_StillHealsInTwelveSeconds()
     {
         var world = new GossipWorld(1);
         world.StartMany(2);
@@ -44,7 +44,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
             world.RunUntil(() => world.Agree(), 60_000);
         }
 
-        for (int split = 0; split < 5; split++)
+        for (int partition = 0; partition < 5; partition++)
         {
             world.Passes = static (_, _) => false;
             world.Run(90_000);
@@ -55,7 +55,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Split_ThatHeals_LetsNoSideLoseAMemberOfItsOwn()
+    public void Partition_ThatHeals_LetsNoSideLoseAMemberOfItsOwn()
     {
         for (int seed = 0; seed < 50; seed++)
         {
@@ -130,7 +130,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     [Theory]
     [InlineData(3_600_000)]
     [InlineData(-3_600_000)]
-    public void Clock_ThatJumps_JudgesNobody(long jump)
+    public void Clock_ThatJumps_SuspectsNobody(long jump)
     {
         var world = new GossipWorld(6);
         world.StartMany(5);

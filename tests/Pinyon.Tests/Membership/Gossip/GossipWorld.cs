@@ -131,18 +131,18 @@ internal sealed class GossipWorld(int seed)
     public bool Agree(IReadOnlyCollection<SimulatedMember>? members = null)
     {
         members ??= Running;
-        HashSet<ulong> instances = [.. members.Select(member => member.Self.RunId)];
+        HashSet<ulong> runIds = [.. members.Select(member => member.Self.RunId)];
         return members.All(member =>
         {
             int living = 0;
             foreach (Rumor rumor in member.Node.Members)
             {
                 if (!rumor.Member.IsLive) continue;
-                if (!instances.Contains(rumor.Member.RunId)) return false;
+                if (!runIds.Contains(rumor.Member.RunId)) return false;
                 living++;
             }
 
-            return living == instances.Count;
+            return living == runIds.Count;
         });
     }
 

@@ -14,41 +14,41 @@ public sealed class MessageBudgetTests
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     private readonly FakeTimeProvider _time = new();
-    private readonly MessageBudget _room;
+    private readonly MessageBudget _budget;
 
-    public MessageBudgetTests() => _room = new MessageBudget(Capacity, _time);
+    public MessageBudgetTests() => _budget = new MessageBudget(Capacity, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Enter_WhileThereIsRoom_IsLetInAtOnce()
+    public async Task Reserve_WithFreeBudget_SucceedsImmediately()
     {
-        using BudgetReservation first = (await EnterAsync(Half)).ShouldNotBeNull();
-        using BudgetReservation second = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation first = (await ReserveAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation second = (await ReserveAsync(Half)).ShouldNotBeNull();
 
-        _room.TryReserve(Half).ShouldBeNull();
-        _room.Statistics.ShouldBe(new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity });
+        _budget.TryReserve(Half).ShouldBeNull();
+        _budget.Statistics.ShouldBe(new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity });
     }
 
     [Fact]
-    public async Task Enter_SmallMessage_IsNeitherCountedNorHeldUp()
+    public async Task Reserve_SmallMessage_IsNeitherCountedNorDelayed()
     {
-        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetReservation?> large = EnterAsync(MessageBudget.MaxUncountedBytes + 1);
+        using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> large = ReserveAsync(MessageBudget.MaxUncountedBytes + 1);
 
-        (await EnterAsync(MessageBudget.MaxUncountedBytes)).ShouldBe(BudgetReservation.None);
+        (await ReserveAsync(MessageBudget.MaxUncountedBytes)).ShouldBe(BudgetReservation.None);
 
         large.IsCompleted.ShouldBeFalse();
-        _room.Statistics.Bytes.ShouldBe(Capacity);
+        _budget.Statistics.Bytes.ShouldBe(Capacity);
     }
 
     [Fact]
-    public async Task Enter_NoRoom_FirstComeFirstServedAndNobodyOvertakes()
+    public async Task Reserve_BudgetExhausted_ServesWaitersInOrder()
     {
-        BudgetReservation holder = (await EnterAsync(Half + 1)).ShouldNotBeNull();
-        Task<BudgetReservation?> large = EnterAsync(Capacity);
-        Task<BudgetReservation?> small = EnterAsync(MessageBudget.MaxUncountedBytes + 1);
-        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull(); // fits, but must not overtake the waiters
+        BudgetReservation holder = (await ReserveAsync(Half + 1)).ShouldNotBeNull();
+        Task<BudgetReservation?> large = ReserveAsync(Capacity);
+        Task<BudgetReservation?> small = ReserveAsync(MessageBudget.MaxUncountedBytes + 1);
+        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull(); // fits, but must not overtake the waiters
 
         holder.Dispose();
 
@@ -56,28 +56,28 @@ public sealed class MessageBudgetTests
         small.IsCompleted.ShouldBeFalse();
         first.Dispose();
         (await small).ShouldNotBeNull().Dispose();
-        _room.Statistics.ShouldBe(new BudgetStatistics { PeakBytes = Capacity, Waited = 2 });
+        _budget.Statistics.ShouldBe(new BudgetStatistics { PeakBytes = Capacity, Waited = 2 });
     }
 
     [Fact]
-    public async Task Enter_LongerThanTheRoom_GoesAlone()
+    public async Task Reserve_LargerThanTheCapacity_IsAdmittedAlone()
     {
-        BudgetReservation some = (await EnterAsync(Half)).ShouldNotBeNull();
-        Task<BudgetReservation?> giant = EnterAsync(3 * Capacity);
+        BudgetReservation some = (await ReserveAsync(Half)).ShouldNotBeNull();
+        Task<BudgetReservation?> giant = ReserveAsync(3 * Capacity);
         giant.IsCompleted.ShouldBeFalse();
 
         some.Dispose();
 
         using BudgetReservation share = (await giant).ShouldNotBeNull();
-        _room.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
+        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
     }
 
     [Fact]
-    public async Task Enter_NoRoom_EndsMessagesThatStandStillTheLongestFirst()
+    public async Task Reserve_BudgetExhausted_CancelsTheLongestStalledMessagesFirst()
     {
         List<int> givenUp = [];
         BudgetReservation[] slow =
-            [.. Enumerable.Range(0, 4).Select(_ => _room.TryReserve(Half / 2).ShouldNotBeNull())];
+            [.. Enumerable.Range(0, 4).Select(_ => _budget.TryReserve(Half / 2).ShouldNotBeNull())];
         for (int i = 0; i < slow.Length; i++)
         {
             int number = i;
@@ -91,7 +91,7 @@ public sealed class MessageBudgetTests
         slow[0].MarkProgressing();
         _time.Advance(10 * Second);
         givenUp.ShouldBeEmpty(); // nothing is cancelled while the budget fits all messages
-        Task<BudgetReservation?> waiting = EnterAsync(Half);
+        Task<BudgetReservation?> waiting = ReserveAsync(Half);
         _time.Advance(Second);
 
         (await waiting).ShouldNotBeNull();
@@ -99,37 +99,37 @@ public sealed class MessageBudgetTests
     }
 
     [Fact]
-    public async Task Enter_NoRoomInTime_IsRefusedThenAndNoSooner()
+    public async Task Reserve_BudgetExhausted_FailsExactlyAtTheTimeout()
     {
-        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetReservation?> waiting = EnterAsync(Half);
+        using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> waiting = ReserveAsync(Half);
 
         _time.Advance(0.9 * Second);
         waiting.IsCompleted.ShouldBeFalse();
         _time.Advance(0.1 * Second);
 
         (await waiting).ShouldBeNull();
-        _room.Statistics.ShouldBe(
+        _budget.Statistics.ShouldBe(
             new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity, Waited = 1, Refused = 1 });
     }
 
     [Fact]
-    public async Task Enter_WithoutPatience_IsRefusedAtOnce()
+    public async Task Reserve_WithZeroTimeout_FailsImmediately()
     {
-        using BudgetReservation all = (await EnterAsync(Capacity)).ShouldNotBeNull();
+        using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
 
-        (await _room.ReserveAsync(Half, TimeSpan.Zero, Token)).ShouldBeNull();
+        (await _budget.ReserveAsync(Half, TimeSpan.Zero, Token)).ShouldBeNull();
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Enter_TheFirstGivesUp_LetsTheNextIn(bool isCancelled)
+    public async Task Reserve_FirstWaiterCancels_AdmitsTheNext(bool isCancelled)
     {
-        using BudgetReservation half = (await EnterAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation half = (await ReserveAsync(Half)).ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
-        Task<BudgetReservation?> giant = _room.ReserveAsync(Capacity, Second, leaving.Token).AsTask();
-        Task<BudgetReservation?> next = _room.ReserveAsync(Half, 10 * Second, Token).AsTask();
+        Task<BudgetReservation?> giant = _budget.ReserveAsync(Capacity, Second, leaving.Token).AsTask();
+        Task<BudgetReservation?> next = _budget.ReserveAsync(Half, 10 * Second, Token).AsTask();
 
         if (isCancelled)
         {
@@ -143,70 +143,70 @@ public sealed class MessageBudgetTests
         }
 
         using BudgetReservation share = (await next).ShouldNotBeNull();
-        _room.Statistics.Waiting.ShouldBe(0);
+        _budget.Statistics.Waiting.ShouldBe(0);
     }
 
     [Fact]
-    public async Task Enter_WhoHasLeftAlready_TakesNothing()
+    public async Task Reserve_AlreadyCancelled_ReservesNothing()
     {
         await Should.ThrowAsync<OperationCanceledException>(
-            async () => await _room.ReserveAsync(Half, Second, new CancellationToken(canceled: true)));
+            async () => await _budget.ReserveAsync(Half, Second, new CancellationToken(canceled: true)));
 
-        _room.Statistics.Bytes.ShouldBe(0);
+        _budget.Statistics.Bytes.ShouldBe(0);
     }
 
     [Fact]
-    public async Task Share_DisposedTwice_GivesBackOnce()
+    public async Task Reservation_DisposedTwice_IsReleasedOnce()
     {
-        BudgetReservation first = (await EnterAsync(Half)).ShouldNotBeNull();
-        using BudgetReservation second = (await EnterAsync(Half)).ShouldNotBeNull();
+        BudgetReservation first = (await ReserveAsync(Half)).ShouldNotBeNull();
+        using BudgetReservation second = (await ReserveAsync(Half)).ShouldNotBeNull();
 
         first.Dispose();
         first.Dispose();
 
-        _room.Statistics.Bytes.ShouldBe(Half);
+        _budget.Statistics.Bytes.ShouldBe(Half);
     }
 
     [Fact]
-    public async Task Share_Shrunk_LetsOthersIn()
+    public async Task Reservation_Shrunk_AdmitsWaiters()
     {
-        using BudgetReservation share = (await EnterAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetReservation?> waiting = EnterAsync(Half);
+        using BudgetReservation share = (await ReserveAsync(Capacity)).ShouldNotBeNull();
+        Task<BudgetReservation?> waiting = ReserveAsync(Half);
 
         share.ShrinkTo(Half);
 
         using BudgetReservation other = (await waiting).ShouldNotBeNull();
         share.ShrinkTo(Capacity);   // it never grows
-        _room.Statistics.Bytes.ShouldBe(Capacity);
+        _budget.Statistics.Bytes.ShouldBe(Capacity);
     }
 
     [Fact]
-    public async Task Share_Moved_IsTheOthersToGiveBack()
+    public async Task Reservation_Transferred_IsReleasedByItsNewOwner()
     {
-        BudgetReservation share = (await EnterAsync(Half)).ShouldNotBeNull();
+        BudgetReservation share = (await ReserveAsync(Half)).ShouldNotBeNull();
 
         BudgetReservation moved = share.Transfer();
         share.Dispose();
-        _room.Statistics.Bytes.ShouldBe(Half);
+        _budget.Statistics.Bytes.ShouldBe(Half);
         moved.Dispose();
 
-        _room.Statistics.Bytes.ShouldBe(0);
+        _budget.Statistics.Bytes.ShouldBe(0);
     }
 
     [Fact]
-    public async Task Enter_ManyThreadsThatLeaveAndGiveUp_StayWithinAndLeaveNothing()
+    public async Task Reserve_ManyThreadsThatReleaseAndCancel_StayWithinTheBudgetAndLeakNothing()
     {
-        var room = new MessageBudget(Capacity, TimeProvider.System);
+        var budget = new MessageBudget(Capacity, TimeProvider.System);
 
-        await Task.WhenAll(Enumerable.Range(0, 8).Select(seed => Task.Run(() => UseAsync(room, seed), Token)));
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(seed => Task.Run(() => UseAsync(budget, seed), Token)));
 
-        BudgetStatistics left = room.Statistics;
+        BudgetStatistics left = budget.Statistics;
         (left.Bytes, left.Waiting).ShouldBe((0, 0));
         left.PeakBytes.ShouldBeInRange(1, Capacity);
     }
 
     // Half of the reservations are cancelled while others are released, so that the two sometimes race.
-    private static async Task UseAsync(MessageBudget room, int seed)
+    private static async Task UseAsync(MessageBudget budget, int seed)
     {
         var random = new Random(seed);
         for (int i = 0; i < 2_000; i++)
@@ -214,7 +214,7 @@ public sealed class MessageBudgetTests
             using var leaving = new CancellationTokenSource();
             long bytes = random.NextInt64(MessageBudget.MaxUncountedBytes + 1, Capacity + 1);
             Task<BudgetReservation?> entering =
-                room.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
+                budget.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
             if (random.Next(2) == 0)
             {
                 await leaving.CancelAsync();
@@ -232,5 +232,5 @@ public sealed class MessageBudgetTests
         }
     }
 
-    private Task<BudgetReservation?> EnterAsync(long bytes) => _room.ReserveAsync(bytes, Second, Token).AsTask();
+    private Task<BudgetReservation?> ReserveAsync(long bytes) => _budget.ReserveAsync(bytes, Second, Token).AsTask();
 }

@@ -1,0 +1,261 @@
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+
+namespace Pinyon.Architecture.Tests.Dependencies;
+
+/// <summary>Checks each folder of <c>src</c> against the list of folders and types that it may use.</summary>
+public sealed class FolderAllowListTests
+{
+    // A new folder needs a row. A few planned folders already have one.
+    private static readonly FolderAllowList[] Folders =
+    [
+        // The storage engine, from the allocator up to the shards.
+        new("Pinyon.Store", "Pinyon.Store.*"),
+        new("Pinyon.Store.Pages", Store),
+        new("Pinyon.Store.Entries", Store, Pages),
+        new("Pinyon.Store.Index", Store, Pages, StoredEntries),
+        new("Pinyon.Store.Eviction", Pages, StoredEntries),
+        new("Pinyon.Store.Expiration", Pages, StoredEntries),
+        new("Pinyon.Store.Tracking", Index, Eviction),
+        new("Pinyon.Store.Budget", Store, Pages, StoredEntries, Index, Eviction, Expiration, Tracking),
+        new("Pinyon.Store.Removals", Store, Pages, StoredEntries, Index, Eviction, "Pinyon.Store.Budget"),
+        new("Pinyon.Store.Shards", "Pinyon.Store.*"),
+
+        // The core library, from the lowest layer to the highest.
+        new("Pinyon.Timing"),
+        new("Pinyon.Text"),
+        new("Pinyon.Blocking", Root),
+        new("Pinyon.Diagnostics", Root, Budget, $"{Gossip}.GossipStatistics", "Pinyon.Store.StoreStatistics"),
+        new("Pinyon.Membership", Diagnostics, Text),
+        new("Pinyon.Membership.Dns", Membership, Diagnostics),
+        new(Gossip, Membership, GossipMessages, Diagnostics, "Pinyon.Routing.MemberHash"),
+        new(GossipMessages, Membership),
+        new("Pinyon.Routing",
+            "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
+        new(Messages, Root, Membership, Timing, Budget, "Pinyon.Routing.SlotSet", "Pinyon.Store.Condition"),
+        new(Budget, Diagnostics),
+        new(Loading, Root, Store, Timing, Diagnostics, Text),
+        new(LoadLeases, Root, Store, Cluster, Entries, Routing, Messages, Timing, Diagnostics),
+        new(Entries,
+            Root, Store, Timing, Diagnostics, Loading, Text,
+            "Pinyon.Routing.KeySlot", "Pinyon.Routing.SlotSet", "Pinyon.Routing.MemberHash"),
+        new(LargeValues, Root, Store, Timing, Entries),
+        new(Cluster,
+            Root, Membership, Routing, Messages, Budget, Watermarks, ReadLeases, Slots, Timing, Diagnostics),
+        new(Watermarks, Messages),
+        new(Slots, Root, Routing, Timing, "Pinyon.Membership.Member"),
+        new(NearCaching,
+            Root, Store, Cluster, ReadLeases, Membership, Routing, Messages, Budget, Entries, Loading, Timing,
+            Diagnostics),
+        new(ReadLeases, Messages, Timing, Diagnostics),
+        new(Transfer, Root, Cluster, Slots, Membership, Routing, Messages, Timing, Diagnostics),
+        new(Replication,
+            Root, Store, Cluster, Slots, Transfer, Membership, Routing, Messages, Budget, Entries, LargeValues,
+            Loading, Timing, Diagnostics),
+        new(Migration,
+            Root, Cluster, Slots, Transfer, ReadLeases, Membership, Routing, Messages, Timing, Diagnostics,
+            "Pinyon.Replication.ReplicaResync"),
+        new(Operations,
+            Root, Store, Eviction, Cluster, Watermarks, Slots, Transfer, NearCaching, ReadLeases, Replication,
+            Membership, Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics),
+        new(Requests,
+            Root, Store, Cluster, Slots, NearCaching, ReadLeases, Replication, Operations, Membership, Routing,
+            Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics, Text),
+        new("Pinyon.Operations.Inbound",
+            Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
+            Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics,
+            "Pinyon.Requests.Broadcaster", "Pinyon.Requests.PubSubService"),
+        new("Pinyon", "Pinyon.*"),
+
+        // The peer transport. Peer connections and bulk connections share the codecs and the port.
+        new("Pinyon.Peering",
+            "Pinyon.Peering.*", Root, Membership, Gossip, GossipMessages, Messages, Budget, Diagnostics,
+            "Pinyon.Store.Condition"),
+        new("Pinyon.Peering.Codecs", Root, Membership, Messages, "Pinyon.Store.Condition"),
+        new("Pinyon.Peering.Connections",
+            "Pinyon.Blocking",
+            "Pinyon.Peering", "Pinyon.Peering.Codecs", Membership, Messages, Budget, Diagnostics),
+        new("Pinyon.Peering.Connections.Serving",
+            "Pinyon.Peering.Connections", "Pinyon.Peering.Codecs", Messages, Budget, Diagnostics),
+        new("Pinyon.Peering.Connections.Sockets",
+            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Connections",
+            "Pinyon.Peering.Connections.Serving", Root,
+            Membership, Messages, Diagnostics),
+        new("Pinyon.Peering.Bulk",
+            "Pinyon.Peering", "Pinyon.Peering.Codecs", "Pinyon.Peering.Connections.Serving", "Pinyon.Peering.Wire",
+            Root, Membership, Messages, Budget),
+        new("Pinyon.Peering.Port",
+            "Pinyon.Peering", "Pinyon.Peering.Bulk", "Pinyon.Peering.Identity",
+            "Pinyon.Peering.Connections",
+            "Pinyon.Peering.Connections.Serving", "Pinyon.Peering.Connections.Sockets", "Pinyon.Peering.Wire",
+            Membership, Messages,
+            Diagnostics),
+        new("Pinyon.Peering.Identity", Diagnostics),
+        new("Pinyon.Peering.Gossip",
+            "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Connections", Messages, Membership,
+            Gossip, GossipMessages),
+        new("Pinyon.Peering.Wire"),
+
+        // Hosts and tools.
+        new("Pinyon.AspNetCore.Monitoring", Root, Diagnostics),
+        new("Pinyon.AspNetCore.Dashboard",
+            Root, Store, Cluster, Membership, Routing, Diagnostics, "Pinyon.Operations.LocalGroup",
+            "Pinyon.AspNetCore.Monitoring"),
+        new("Pinyon.AspNetCore",
+            Root, Membership, Gossip, Messages, Budget, Diagnostics, Text, Eviction, "Pinyon.Peering",
+            "Pinyon.Peering.*",
+            "Pinyon.AspNetCore.*", "Pinyon.Store.EntryStore"),
+        new("Pinyon.AspNetCore.Configuration",
+            Root, Membership, Text, Eviction, "Pinyon.AspNetCore", "Pinyon.Peering", "Pinyon.Store.EntryStore",
+            "Pinyon.AspNetCore.Discovery", Hybrid),
+        new("Pinyon.AspNetCore.Discovery", Membership),
+        new("Pinyon.AspNetCore.Hosting",
+            Root, Membership, Gossip, Messages, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Configuration",
+            "Pinyon.Peering",
+            "Pinyon.AspNetCore.Discovery", "Pinyon.Membership.Dns"),
+        new("Pinyon.Etcd",
+            Membership, "Pinyon.Etcd.Wire", "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",
+            "Pinyon.AspNetCore.Configuration.SectionReader", "Pinyon.Diagnostics.NonThrowingLogger"),
+        new("Pinyon.Etcd.Wire"),
+        new("Pinyon.AspNetCore.Distributed",
+            Root, Serialization, "Pinyon.Requests.L2Cache", "Pinyon.Blocking", "Pinyon.AspNetCore.PinyonOptions",
+            "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
+        new("Pinyon.FusionCache",
+            Root, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", "Pinyon.Requests.PubSubService",
+            Serialization, "Pinyon.Messages.Deadline", "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
+        new("Pinyon.Cli"),
+        new("Pinyon.Aspire"),
+        new("Pinyon.Testing",
+            Root, Membership, Messages, Diagnostics, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",
+            "Pinyon.AspNetCore.Hosting.NodeServiceKey", "Pinyon.Peering", "Pinyon.Testing.InProcess"),
+        new("Pinyon.Testing.InProcess",
+            Root, Membership, "Pinyon.Messages.*", "Pinyon.Peering", "Pinyon.Peering.Bulk", "Pinyon.Peering.Codecs"),
+
+        // Object caching: serialization, typed groups and HybridCache.
+        new(Serialization, Root, Messages, Text, "Pinyon.Entries.TagList", "Pinyon.Routing.MemberHash"),
+        new("Pinyon.AspNetCore.Typed", Root, Serialization),
+        new(Hybrid, Root, Diagnostics, Timing),
+        new($"{Hybrid}.Tiers",
+            Root, Hybrid, Serialization, Entries, Messages, Text, Timing, "Pinyon.Cluster.NodeContext",
+            "Pinyon.NearCaching.EntryChangeToken", "Pinyon.Requests.L2Cache"),
+        new($"{Hybrid}.Calls",
+            Root, Hybrid, $"{Hybrid}.Tiers", Serialization, Diagnostics, "Pinyon.Messages.*", Text, Timing,
+            "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Requests.L2Cache",
+            LoadLeases, Loading, "Pinyon.Store.Condition"),
+
+        // The server. Front ends use the keyspace, and do not use each other.
+        new("Pinyon.Server", "Pinyon.*"),
+        new("Pinyon.Server.Access", "Pinyon.Peering.Identity", "Pinyon.Server.Configuration.Values"),
+        new("Pinyon.Server.Http", Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
+        new("Pinyon.Server.Compatibility", Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
+        new("Pinyon.Server.Http.Responses",
+            Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
+        new("Pinyon.Server.Http.Requests", Server, Root),
+        new("Pinyon.Server.Logging", "Pinyon.Server.ControlCharacters"),
+        new("Pinyon.Server.Shell", Server, Root, Membership),
+        new("Pinyon.Server.Http.Limits", Server, Root),
+        new("Pinyon.Server.Grpc", Server, Root),
+        new("Pinyon.Server.Supervision"),
+        new("Pinyon.Server.Telemetry",
+            Root, Diagnostics, "Pinyon.AspNetCore.Dashboard", "Pinyon.AspNetCore.Monitoring", "Pinyon.Server.Access",
+            "Pinyon.Server.Http", "Pinyon.Server.Configuration.OtlpOptions"),
+        new("Pinyon.Server.Resp", Server, Root),
+        new("Pinyon.Server.Admin",
+            $"{Gossip}.GossipStatistics",
+            Server, Root, "Pinyon.Server.Access", "Pinyon.Membership.Member", "Pinyon.Messages.Budget",
+            "Pinyon.Store.StoreStatistics", "Pinyon.Server.Http.Responses", "Pinyon.Server.Http.Requests"),
+        new("Pinyon.Server.Configuration",
+            "Pinyon.Server.Configuration.Sources",
+            Root, Membership, Store, Eviction, Text, "Pinyon.Server.Access", "Pinyon.Server.Loaders",
+            "Pinyon.Server.Configuration.Values", "Pinyon.Server.Configuration.Table",
+            "Pinyon.Server.Configuration.Groups", "Pinyon.Server.Loaders.Sql",
+            "Pinyon.AspNetCore.PinyonOptions", "Pinyon.Etcd.EtcdOptions",
+            "Pinyon.AspNetCore.Configuration",
+            "Pinyon.Peering.PeerCertificateFiles"),
+        new("Pinyon.Server.Configuration.Sources",
+            "Pinyon.Server.Configuration.Table", "Pinyon.Server.Configuration.Values",
+            "Pinyon.Server.Configuration.Groups"),
+        new("Pinyon.Server.Configuration.Table",
+            Membership, Eviction, "Pinyon.Server.Configuration.Groups", "Pinyon.Server.Configuration.Values"),
+        new("Pinyon.Server.Configuration.Groups",
+            Root, Store, Eviction, Text, "Pinyon.Server.Configuration.Values",
+            "Pinyon.Server.Loaders.OriginUrlTemplate",
+            "Pinyon.Server.Loaders.Sql"),
+        new("Pinyon.Server.Configuration.Values",
+            Root, Membership, Text,
+            "Pinyon.Server.Loaders.LinuxFile", "Pinyon.AspNetCore.Configuration.MemberAddresses",
+            "Pinyon.Peering.PeerCertificateFiles"),
+        new("Pinyon.Server.Loaders", Root, Eviction, "Pinyon.Server.Configuration"),
+        new("Pinyon.Server.Loaders.Sql", Root),
+        new("Pinyon.Server.Membership",
+            Membership, "Pinyon.Server.Configuration.Table", "Pinyon.Server.Configuration.Values"),
+    ];
+
+    private const string Store = "Pinyon.Store";
+    private const string Pages = "Pinyon.Store.Pages";
+    private const string StoredEntries = "Pinyon.Store.Entries";
+    private const string Index = "Pinyon.Store.Index";
+    private const string Eviction = "Pinyon.Store.Eviction";
+    private const string Expiration = "Pinyon.Store.Expiration";
+    private const string Tracking = "Pinyon.Store.Tracking";
+    private const string Root = "Pinyon";
+    private const string Routing = "Pinyon.Routing";
+    private const string Membership = "Pinyon.Membership";
+    private const string Gossip = "Pinyon.Membership.Gossip";
+    private const string GossipMessages = "Pinyon.Membership.Gossip.Messages";
+    private const string Cluster = "Pinyon.Cluster";
+    private const string Slots = "Pinyon.Cluster.Slots";
+    private const string Watermarks = "Pinyon.Cluster.Watermarks";
+    private const string NearCaching = "Pinyon.NearCaching";
+    private const string ReadLeases = "Pinyon.NearCaching.Leases";
+    private const string LoadLeases = "Pinyon.Loading.Leases";
+    private const string LargeValues = "Pinyon.Entries.LargeValues";
+    private const string Replication = "Pinyon.Replication";
+    private const string Migration = "Pinyon.Migration";
+    private const string Transfer = "Pinyon.Migration.Transfer";
+    private const string Operations = "Pinyon.Operations";
+    private const string Requests = "Pinyon.Requests";
+    private const string Text = "Pinyon.Text";
+    private const string Messages = "Pinyon.Messages";
+    private const string Budget = "Pinyon.Messages.Budget";
+    private const string Entries = "Pinyon.Entries";
+    private const string Loading = "Pinyon.Loading";
+    private const string Timing = "Pinyon.Timing";
+    private const string Diagnostics = "Pinyon.Diagnostics";
+    private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
+    private const string Serialization = "Pinyon.AspNetCore.Serialization";
+    private const string Server = "Pinyon.Server";
+
+    [Fact]
+    public void Product_EveryFolder_UsesOnlyAllowedDependencies() =>
+        Folders.SelectMany(folder => folder.FindViolations(ProductUsages.All))
+            .ShouldBeOnly(KnownViolations.Read("Arrows/Known.txt"));
+
+    [Fact]
+    public void Product_EveryFolder_HasItsRow() =>
+        SourceTree.Current.Product
+            .SelectMany(file => file.Syntax.GetRoot().DescendantNodes().OfType<BaseNamespaceDeclarationSyntax>())
+            .Select(space => space.Name.ToString())
+            .Distinct(StringComparer.Ordinal)
+            .Except(Folders.Select(folder => folder.Folder), StringComparer.Ordinal)
+            .Select(folder => $"{folder} has no rule: add a row for the new folder to this table")
+            .ShouldBeNone();
+
+    [Fact]
+    public void Folders_EachOfThem_HasOneRow() =>
+        Folders.Select(folder => folder.Folder).ShouldBeUnique();
+
+    [Theory]
+    [InlineData("Pinyon.B.Two", false)]
+    [InlineData("Pinyon.B", false)]
+    [InlineData("Pinyon.*", false)]
+    [InlineData("Pinyon", true)]
+    [InlineData("Pinyon.B.Other", true)]
+    public void Violations_FolderThatUsesAnother_IsReportedUnlessAllowed(string granted, bool isViolation)
+    {
+        Usage usage = new("A.cs:1", new TypeName("Pinyon.A", "One"), new TypeName("Pinyon.B", "Two"));
+
+        string[] violations = [.. new FolderAllowList("Pinyon.A", granted).FindViolations([usage, usage])];
+
+        violations.ShouldBe(isViolation ? ["Pinyon.A ► Pinyon.B: A.cs:1, Pinyon.A.One may not use Pinyon.B.Two"] : []);
+    }
+}

@@ -1,0 +1,128 @@
+using Microsoft.CodeAnalysis.CSharp;
+
+namespace Pinyon.Architecture.Tests.Dependencies;
+
+/// <summary>Checks the code against the forbidden dependencies between the folders of a project.</summary>
+public sealed class FolderDependencyTests
+{
+    private const string Ring = "Pinyon.Routing.*";
+    private const string Peers = "Pinyon.Messages.*";
+    private const string Groups = "Pinyon";
+    private const string Store = "Pinyon.Store.EntryStore";
+
+    // The store's layers, lowest first: memory pages, the entries in them, three structures that find entries, and the
+    // types built on these.
+    private static readonly string[] StoreLayers =
+    [
+        "Pinyon.Store.Pages.*", "Pinyon.Store.Entries.*", "Pinyon.Store.Index.*", "Pinyon.Store.Eviction.*",
+        "Pinyon.Store.Expiration.*", "Pinyon.Store.Tracking.*", "Pinyon.Store.Budget.*", "Pinyon.Store.Removals.*",
+        "Pinyon.Store.Shards.*",
+    ];
+
+    private static readonly FolderRule[] Rules =
+    [
+        // The storage engine: each folder may use only the folders that precede it in the list of layers.
+        new("Pinyon.Store.Pages", [Store, .. StoreLayers[1..]]),
+        new("Pinyon.Store.Entries", [Store, .. StoreLayers[2..]]),
+        new("Pinyon.Store.Index", [Store, .. StoreLayers[3..]]),
+        new("Pinyon.Store.Eviction", [Store, "Pinyon.Store.Index.*", .. StoreLayers[4..]]),
+        new("Pinyon.Store.Expiration", [Store, "Pinyon.Store.Index.*", "Pinyon.Store.Eviction.*", .. StoreLayers[5..]]),
+        new("Pinyon.Store.Tracking", [Store, .. StoreLayers[6..]]),
+        new("Pinyon.Store.Budget", [Store, .. StoreLayers[7..]]),
+        new("Pinyon.Store.Removals", [Store, .. StoreLayers[8..]]),
+        new("Pinyon.Store.Shards", [Store]),
+
+        // The core library: the ring depends only on the member list, not on liveness or transport.
+        new("Pinyon.Routing",
+            [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
+            "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
+        new("Pinyon.Loading", ["Pinyon.Requests.*", "Pinyon.Operations.*"]),
+        new("Pinyon.Membership",
+            [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"], "Pinyon.Routing.MemberHash"),
+        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet"),
+
+        // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
+        new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Resp", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        new("Pinyon.Server.Admin",
+            ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", .. BehindKeyspace],
+            [.. SharedHttpTypes]),
+        new("Pinyon.Server.Loaders",
+            ["Pinyon.Server.Configuration.*", "Pinyon.Server.Http.*", "Pinyon.Server.Admin.*"]),
+        new("Pinyon.Server.Configuration.Values", ["Pinyon.Server.Configuration"]),
+        new("Pinyon.Server.Configuration", ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*"]),
+    ];
+
+    // The admin pages use the types that read HTTP requests and write responses, but no compatibility API.
+    private static string[] SharedHttpTypes =>
+    [
+        "Pinyon.Server.Http.Requests.GroupKeyPathParser", "Pinyon.Server.Http.Responses.HttpResponses",
+        "Pinyon.Server.Http.Requests.RequestError",
+    ];
+
+    private static string[] BehindKeyspace =>
+        ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
+
+    [Fact]
+    public void Product_EveryFolder_UsesOnlyAllowedDependencies() =>
+        FindViolations([.. ProductUsages.InSource]).ShouldBeNone();
+
+    [Fact]
+    public void UsageReader_Product_SeesPeersUseMembership() =>
+        ProductUsages.InSource
+            .ShouldContain(usage => usage.From == "Pinyon.Messages" && usage.Type == "Pinyon.Membership.Member");
+
+    [Theory]
+    [InlineData("Pinyon.Routing", "Pinyon.Membership.IMembership? _field;")]
+    [InlineData("Pinyon.Routing", "object M() => typeof(Messages.PeerLink);")]
+    [InlineData("Pinyon.Routing", "string M() => nameof(Pinyon.Messages.PeerLink);")]
+    [InlineData("Pinyon.Routing", "int M() => Messages.PeerLink.Limit;")]
+    [InlineData("Pinyon.Routing", "List<Messages.PeerLink[]>? _field;")]
+    [InlineData("Pinyon.Messages", "void M() { var ring = new CacheGroup().Ring; }")]
+    [InlineData("Pinyon.Messages", "object M() => new CacheGroup().Ring;")]
+    [InlineData("Pinyon.Messages", "int M() => new CacheGroup().Ring.Size;")]
+    [InlineData("Pinyon.Membership", "void M(CacheGroup group) { }")]
+    [InlineData("Pinyon.Membership.Gossip", "void M(Messages.PeerLink link) { }")]
+    [InlineData("Pinyon.Messages", "Routing.SlotTable? _field;")]
+    [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.EntryStore? _field;")]
+    [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.Shards.Shard? _field;")]
+    [InlineData("Pinyon.Store.Pages", "Pinyon.Store.Entries.EntryLayout? _field;")]
+    [InlineData("Pinyon.Server.Http", "Pinyon.CacheGroup? _field;")]
+    [InlineData("Pinyon.Server.Resp", "Http.Endpoint? _field;")]
+    [InlineData("Pinyon.Server.Configuration", "Http.Endpoint.Inner? _field;")]
+    public void Rule_CodeThatBreaksIt_IsReportedWithItsLocation(string folder, string member) =>
+        FindViolations(Usages(folder, member))
+            .ShouldContain(fault => fault.StartsWith("Offender.cs:2: ", StringComparison.Ordinal));
+
+    [Theory]
+    [InlineData("Pinyon.Routing", "Membership.Member? _field;")]
+    [InlineData("Pinyon.Routing", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
+    [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
+    [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
+    [InlineData("Pinyon.Server.Http", "Keyspace? _field;")]
+    public void Rule_CodeThatFollowsIt_IsAccepted(string folder, string member) =>
+        FindViolations(Usages(folder, member)).ShouldBeNone();
+
+    private static IEnumerable<string> FindViolations(Usage[] usages) =>
+        Rules.SelectMany(rule => rule.FindViolations(usages)).Distinct(StringComparer.Ordinal);
+
+    private static Usage[] Usages(string folder, string member)
+    {
+        SourceFile world = new("World.cs", """
+            namespace Pinyon { class CacheGroup { public Routing.SlotTable Ring = new(); } }
+            namespace Pinyon.Routing { class SlotTable { public int Size; } }
+            namespace Pinyon.Messages { class PeerLink { public const int Limit = 1; } }
+            namespace Pinyon.Membership { class Member; interface IMembership; }
+            namespace Pinyon.Store { class EntryStore; }
+            namespace Pinyon.Store.Shards { class Shard; }
+            namespace Pinyon.Store.Entries { class EntryLayout; }
+            namespace Pinyon.Server { class Keyspace; }
+            namespace Pinyon.Server.Http { class Endpoint { public class Inner; } }
+            """);
+        SourceFile offender = new("Offender.cs", $"namespace {folder};\nclass Offender {{ {member} }}");
+        CSharpCompilation compilation = ProductCode.Compile("Counterexample", [world, offender]);
+        return [.. UsageReader.Read(compilation)];
+    }
+}

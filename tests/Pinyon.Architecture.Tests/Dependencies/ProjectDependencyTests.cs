@@ -1,0 +1,69 @@
+namespace Pinyon.Architecture.Tests.Dependencies;
+
+/// <summary>
+/// Checks that project references go only in this direction: Server ► AspNetCore ► Peering ► Pinyon ► Pinyon.Store.
+/// </summary>
+public sealed class ProjectDependencyTests
+{
+    private static readonly ProjectRule[] Rules =
+    [
+        new("Pinyon.Store", [], [], []),
+        new("Pinyon", ["Pinyon.Store"], ["Microsoft.Extensions.Logging.Abstractions"], []),
+        new("Pinyon.Peering",
+            ["Pinyon", "Pinyon.Store"],
+            [
+                "Google.Protobuf", "Grpc.AspNetCore.HealthChecks", "Grpc.AspNetCore.Server",
+                "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Grpc.Tools",
+            ],
+            ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.Etcd", ["Pinyon.AspNetCore"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
+        new("Pinyon.AspNetCore",
+            ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
+            ["Microsoft.Extensions.Caching.Abstractions"],
+            ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.Server",
+            ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
+            [
+                "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
+                "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
+            ],
+            ["Microsoft.AspNetCore.App (web)"]),
+        new("Pinyon.Aspire", [], ["Aspire.Hosting", "Nerdbank.MessagePack"], []),
+        new("Pinyon.Testing", ["Pinyon.AspNetCore"], [], []),
+        new("Pinyon.Cli", [], ["System.CommandLine"], []),
+    ];
+
+    [Fact]
+    public void Source_EveryProject_HasOnlyAllowedReferences() =>
+        SourceTree.Current.Projects.Where(project => project.Area == "src").SelectMany(FindViolations).ShouldBeNone();
+
+    [Fact]
+    public void Solution_EveryProject_IsInIt()
+    {
+        string solution = SourceTree.Current.Files.Single(file => file.Path == "Pinyon.slnx").Text;
+
+        SourceTree.Current.Projects
+            .Where(project => !solution.Contains($"\"{project.Path}\"", StringComparison.Ordinal))
+            .Select(project => $"{project.Path}: missing in Pinyon.slnx")
+            .ShouldBeNone();
+    }
+
+    [Theory]
+    [InlineData("Pinyon.Store", "<ProjectReference Include='../Pinyon/Pinyon.csproj' />", "the project Pinyon")]
+    [InlineData("Pinyon.Store", "<PackageReference Include='Polly.Core' />", "the package Polly.Core")]
+    [InlineData("Pinyon", "<FrameworkReference Include='Microsoft.AspNetCore.App' />", "the framework Microsoft.Asp")]
+    [InlineData("Pinyon.Cli", "<ProjectReference Include='..\\Pinyon\\Pinyon.csproj' />", "the project Pinyon")]
+    [InlineData("Pinyon.Server", "<ProjectReference Include='../../tests/Pinyon.TestKit.csproj' />", "Pinyon.TestKit")]
+    [InlineData("Pinyon.New", "", "Pinyon.New has no rule")]
+    public void Rule_ProjectThatBreaksIt_IsReported(string name, string item, string fault)
+    {
+        SourceFile file = new($"src/{name}/{name}.csproj", $"<Project><ItemGroup>{item}</ItemGroup></Project>");
+
+        FindViolations(ProjectFile.Read(file)).ShouldHaveSingleItem().ShouldContain(fault);
+    }
+
+    private static IEnumerable<string> FindViolations(ProjectFile project) =>
+        Rules.SingleOrDefault(rule => rule.Project == project.Name)?.FindViolations(project)
+            ?? [$"{project.Name} has no rule: a new project needs its line in this table"];
+}

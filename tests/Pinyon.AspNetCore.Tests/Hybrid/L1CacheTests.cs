@@ -1,0 +1,334 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>
+/// Checks that the L1 cache is bounded and never stale, so that the read-your-writes guarantee holds for objects.
+/// </summary>
+public sealed class L1CacheTests
+{
+    private const string Key = Trio.Key;
+
+    private static readonly HybridCacheEntryOptions Private = new()
+    {
+        Flags = HybridCacheEntryFlags.DisableDistributedCache,
+        Expiration = TimeSpan.FromHours(1),
+    };
+
+    /// <summary>dotnet/extensions#5517, #7098, #7411, #7771.</summary>
+    [Theory]
+    [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
+    public void Removal_OnAnyInstance_HasInvalidatedAllObjectsWhenItReturns(string how) => Trio.Run(async trio =>
+    {
+        foreach (PinyonHybridCache cache in trio.All)
+        {
+            await trio.WarmAsync("old");
+
+            await Trio.InvalidateAsync(cache, how);
+
+            await trio.ShouldAllHaveAsync(null);
+        }
+    });
+
+    [Fact]
+    public void Set_WithAnUnreachableLeaseHolder_WaitsForItsReadLease() => Trio.Run(async trio =>
+    {
+        await trio.WarmAsync("old");
+        trio.Cluster.Partition(trio.Nodes[1]);
+
+        await trio.B.SetAsync(Key, "new");
+
+        trio.Seconds.ShouldBeInRange(0.6, 1.2);
+        (await trio.A.TryGetAsync<string>(Key)).Value.ShouldNotBe("old");
+    });
+
+    [Fact]
+    public void Owner_ThatLeavesWhileItsEntriesAreReadFromNearCaches_CostsNoLoadAndLeavesNothingStale() => Trio.Run(async trio =>
+    {
+        await trio.WarmAsync("old");
+
+        Task leaving = trio.Cluster.StopAsync(trio.Nodes[0]);
+        for (; !leaving.IsCompleted; await trio.PassAsync(0.01))
+        {
+            (await trio.GetAsync(trio.A, "loaded again")).ShouldBe("old");
+        }
+
+        await trio.B.SetAsync(Key, "new");
+        await trio.ShouldAllHaveAsync("new");
+    });
+
+    [Fact]
+    public void LiteMember_AfterARemoval_InvalidatesItsL1() => Trio.Run(async trio =>
+    {
+        VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
+        await trio.Cluster.AddAsync(another => another.Configure(node => node.Weight = 0));
+        for (int i = 0; i < 2; i++) await trio.GetAsync(guest.Get<PinyonHybridCache>(), "old");
+        long calls = guest.Node.Statistics.PeerCalls;
+        (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("old");
+        guest.Node.Statistics.PeerCalls.ShouldBe(calls);
+
+        await trio.A.RemoveByTagAsync("tree");
+
+        (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("new");
+    });
+
+    [Fact]
+    public void LiteMember_WithFewTagWatermarks_InvalidatesNoEntryOfOthers() => Trio.Run(async trio =>
+    {
+        VirtualNode small = await trio.Cluster.AddAsync(pinyon =>
+            pinyon.AddHybridCache().Configure(node => (node.Weight, node.MemoryBytes) = (0, 1 << 20)));
+        await trio.GetAsync(trio.A, "kept");
+        await trio.A.RemoveByTagAsync(Enumerable.Range(0, 300).Select(i => $"{i}"));
+        small.GetGroup("hybrid").Statistics.TagWatermarksMerged.ShouldBePositive();
+
+        foreach (var watermarks in small.Node.Handler.Watermarks) trio.Nodes[0].Node.Handler.OnWatermarksReceived(watermarks);
+
+        await trio.PassAsync(1);
+        await trio.ShouldAllHaveAsync("kept");
+    });
+
+    [Fact]
+    public void Tag_WhoseRemovalTimesOutAtTheOwner_IsPassedOn() => Trio.Run(
+        async trio =>
+        {
+            await trio.WarmAsync("old");
+            trio.Cluster.Partition(trio.Nodes[0], trio.Nodes[1]);
+
+            await trio.A.RemoveByTagAsync("tree");
+
+            (await trio.Owner.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
+        },
+        more: pinyon => pinyon.Configure(node => node.RequestTimeout = TimeSpan.FromSeconds(1)));
+
+    [Fact]
+    public void Tag_RemovedByAnInstanceThatCannotReachALiteMember_IsPassedOn() => Trio.Run(async trio =>
+    {
+        var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
+        PinyonHybridCache cache = guest.Get<PinyonHybridCache>();
+        await cache.RemoveByTagAsync("opens its links");
+        await cache.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache }, ["tree"]);
+        await trio.PassAsync(0.1);
+        trio.Cluster.Partition(guest, trio.Nodes[1]);
+
+        await trio.A.RemoveByTagAsync("tree");
+
+        (await cache.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
+    });
+
+    [Fact]
+    public void Tag_RemovedByTheOnlyInstanceThatCannotReachTheOwner_IsPassedOn() => Trio.Run(async trio =>
+    {
+        await trio.WarmAsync("old");
+        trio.Cluster.Partition(trio.Nodes[0], trio.Nodes[1]);
+        await trio.PassAsync(3);
+        await trio.Nodes[1].Node.PingAsync(trio.Nodes[0].Name);
+
+        await trio.A.RemoveByTagAsync("tree");
+
+        await trio.ShouldAllHaveAsync(null);
+    });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(900)]
+    public void Tag_RemovedWhileTheOwnerIsAway_IsGoneWhenItIsBack(int seconds) => Trio.Run(async trio =>
+    {
+        await trio.WarmAsync("old", new() { Expiration = TimeSpan.FromHours(1) });
+        trio.Cluster.Partition(trio.Nodes[0]);
+
+        await trio.A.RemoveByTagAsync("tree");
+
+        await trio.PassAsync(seconds);
+        await trio.Cluster.HealAsync();
+        await trio.ShouldAllHaveAsync(null);
+    });
+
+    [Theory]
+    [InlineData(40, 3)]
+    [InlineData(2, 1000)]
+    public void Tags_MoreOrLongerThanAnEntryCanHave_StillRemoveIt(int count, int length) => Trio.Run(async trio =>
+    {
+        string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length)), "", "\uD800"];
+        await trio.A.SetAsync(Key, "old", tags: tags);
+        await trio.WarmAsync("old");
+
+        await trio.B.RemoveByTagAsync(tags[count - 1]);
+
+        await trio.ShouldAllHaveAsync(null);
+    });
+
+    /// <summary>dotnet/extensions#5824.</summary>
+    [Fact]
+    public void Object_FetchedLate_ExpiresWithItsEntry() => Trio.Run(async trio =>
+    {
+        var options = new HybridCacheEntryOptions
+        {
+            Expiration = TimeSpan.FromSeconds(5),
+            LocalCacheExpiration = TimeSpan.FromSeconds(5),
+        };
+        await trio.GetAsync(trio.A, "old", options: options);
+        await trio.PassAsync(4.9);
+        await trio.WarmAsync("old", options);
+
+        await trio.PassAsync(0.1);
+
+        await trio.ShouldAllHaveAsync(null);
+    });
+
+    [Fact]
+    public void Object_OutlivesItsChangeTokens_UntilItsLocalExpiration() => Trio.Run(async trio =>
+    {
+        const string Value = "value";
+        await trio.A.SetAsync(Key, Value, new() { LocalCacheExpiration = TimeSpan.FromMinutes(1) });
+
+        await trio.PassAsync(59);
+        (await trio.GetAsync(trio.A, null)).ShouldBeSameAs(Value);
+        await trio.PassAsync(1);
+        (await trio.GetAsync(trio.A, null)).ShouldNotBeSameAs(Value);
+    });
+
+    [Theory]
+    [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
+    public void PrivateEntry_IsInvalidatedByItsOwnInstanceAndByTagsOfAll(string how) => Trio.Run(async trio =>
+    {
+        await trio.GetAsync(trio.A, "old", options: Private);
+        await trio.PassAsync(700);
+        await trio.B.RemoveByTagAsync("other");
+        (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("old");
+
+        await Trio.InvalidateAsync(how is "remove" or "expire" ? trio.A : trio.B, how);
+
+        (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("new");
+        (await trio.B.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
+    });
+
+    [Theory]
+    [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
+    public void PrivateLoad_Overtaken_IsNotStored(string how) => Trio.Run(async trio =>
+    {
+        Task<string> early = trio.GetAsync(trio.A, "old", 1, Private);
+
+        await Trio.InvalidateAsync(trio.A, how);
+
+        (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("new");
+        await early;
+        (await trio.GetAsync(trio.A, null, options: Private)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void PrivateSet_DuringALoad_Stays() => Trio.Run(async trio =>
+    {
+        Task<string> early = trio.GetAsync(trio.A, "old", 0.2);
+        await trio.PassAsync(0.1);
+
+        await trio.A.SetAsync(Key, "new", Private);
+
+        await early;
+        (await trio.GetAsync(trio.A, null)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void PrivateSet_DuringARead_Stays() => Trio.Run(async trio =>
+    {
+        await trio.Owner.SetAsync(Key, "old");
+        trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(10));
+        Task<string> early = trio.GetAsync(trio.A, null);
+
+        await trio.A.SetAsync(Key, "new", Private);
+
+        await early;
+        (await trio.GetAsync(trio.A, null)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void Caches_OfNodesWithKeys_HaveTheseKeysAndOptionsOfTheirOwn()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        IServiceCollection services = builder.Services;
+        builder.AddPinyon("a").AddHybridCache(options => options.MaximumKeyLength = 1);
+        builder.AddPinyon("b").AddHybridCache(options => options.MaximumPayloadBytes = 1);
+
+        services.Where(service => service.ServiceType == typeof(HybridCache)).Select(service => service.ServiceKey)
+            .ShouldBe(["a", "b"]);
+        using ServiceProvider all = services.BuildServiceProvider();
+        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaximumKeyLength.ShouldBe(1024);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Flags_OfAPrefixOrByDefault_SkipTheL1(bool isOfPrefix) => Trio.Run(
+        async trio =>
+        {
+            for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
+
+            (trio.Loads, trio.Count(HybridCacheEventKind.LocalHit)).ShouldBe((1, 0));
+        },
+        options =>
+        {
+            var far = new PinyonEntryOptions { Flags = HybridCacheEntryFlags.DisableLocalCacheRead };
+            if (isOfPrefix) options.EntryOptionsByPrefix[Key] = far;
+            else options.DefaultEntryOptions = far;
+        });
+
+    [Theory]
+    [InlineData(10, 1_000_000)]
+    [InlineData(1000, 105_000)]
+    public void Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead(int entries, long bytes) => Trio.Run(
+        async trio =>
+        {
+            const string Value = "value";
+            await trio.A.SetAsync(Key, Value);
+
+            for (int i = 1; i < 100; i++)
+            {
+                (await trio.GetAsync(trio.A, null)).ShouldBeSameAs(Value);
+                await trio.A.SetAsync($"{i}", Value);
+            }
+
+            trio.Count(HybridCacheEventKind.Evicted).ShouldBe(90);
+        },
+        options =>
+        {
+            (options.MaximumLocalEntries, options.MaximumLocalBytes) = (entries, bytes);
+            options.DefaultEntryOptions = new() { LocalSize = 10_000 };
+        });
+
+    [Fact]
+    public void Hit_WithAStateOrAnInterpolatedKey_AllocatesNothing() => Trio.Run(
+        async trio =>
+        {
+            PinyonHybridCache cache = trio.A;
+            for (int i = 0; i < 3; i++) await cache.GetOrCreateAsync(Key, _ => ValueTask.FromResult("value"));
+
+            Enumerable.Range(0, 3).Min(_ => BytesOfHits(cache, "ne")).ShouldBe(0);
+        },
+        options => options.OnEvent = null);
+
+    [Fact]
+    public void KeyedCache_HasEntriesAndTagsOfItsOwn() => Trio.Run(
+        async trio =>
+        {
+            PinyonHybridCache[] keyed =
+                [.. trio.Nodes.Select(node => node.Services.GetRequiredKeyedService<PinyonHybridCache>(7))];
+            await trio.GetAsync(keyed[0], "keyed");
+            await trio.WarmAsync("plain");
+
+            await trio.A.RemoveByTagAsync("*");
+
+            (await trio.GetAsync(keyed[1], null)).ShouldBe("keyed");
+        },
+        more: pinyon => pinyon.AddKeyedHybridCache(7));
+
+    private static long BytesOfHits(PinyonHybridCache cache, string end)
+    {
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        ValueTask<string> plain = cache.GetOrCreateAsync(Key, 1, static (_, _) => ValueTask.FromResult(""));
+        ValueTask<string> built = cache.GetOrCreateAsync($"pi{end}", 1, static (_, _) => ValueTask.FromResult(""));
+        return plain.IsCompleted && built.IsCompleted ? GC.GetAllocatedBytesForCurrentThread() - before : -1;
+    }
+}

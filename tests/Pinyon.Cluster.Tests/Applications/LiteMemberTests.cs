@@ -1,0 +1,79 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Pinyon.Cluster.Tests.Applications;
+
+/// <summary>Tests applications that join a cluster of real servers as lite members.</summary>
+[Collection(SamplesTests.Alone)]
+public sealed class LiteMemberTests : IAsyncLifetime
+{
+    private readonly LocalCluster _cluster = LocalCluster.WithFreePorts(2);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        string[] flags =
+        [
+            "--join", _cluster.Nodes[0].Peer, "--memory", "64MB",
+            "--groups", "users;near-cache-min-reads=0,carts,hybrid",
+        ];
+        foreach (ServerNode node in _cluster.Nodes) await node.StartAsync(flags);
+        foreach (ServerNode node in _cluster.Nodes) await _cluster.SeesAsync(node, 2);
+        await _cluster.SettledAsync();
+    }
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task Applications_WithDifferentGroups_OwnNoSlotsAndHaveNearCachesThatAreNeverStale()
+    {
+        string ring = await _cluster.RingAsync(_cluster.Nodes[0]);
+        using IHost reader = Build("users"), writer = Build("users", "carts");
+        await reader.StartAsync(Token);
+        await writer.StartAsync(Token);
+        (CacheGroup read, CacheGroup written) = (GroupOf(reader, "users"), GroupOf(writer, "users"));
+
+        await written.SetAsync("Tom", new CacheValue("630"u8.ToArray()), Token);
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while (read.Statistics.NearCache.Hits == 0) await read.GetAsync("Tom", limit.Token);
+        await written.SetAsync("Tom", new CacheValue("631"u8.ToArray()), Token);
+        await GroupOf(writer, "carts").ClearAsync(Token);   // the reader has no such group
+        (await CachedAsync(writer, "one"), await CachedAsync(reader, "two")).ShouldBe(("one", "one"));
+        await writer.Services.GetRequiredService<HybridCache>().RemoveAsync("pine", Token);
+        (await CachedAsync(reader, "three")).ShouldBe("three");
+        await writer.StopAsync(Token);
+
+        (await read.GetAsync("Tom", Token))!.Value.Value.ToArray().ShouldBe("631"u8.ToArray());
+        reader.Services.GetRequiredService<PinyonNode>().Members.Select(each => each.Name).ShouldBe(["node1", "node2"]);
+        (await _cluster.RingAsync(_cluster.Nodes[0])).ShouldBe(ring);
+    }
+
+    [Fact]
+    public async Task Start_ClusterLacksGroups_NamesThemAndTheFlag()
+    {
+        using IHost host = Build("users", "orders", "pages");
+
+        (await Should.ThrowAsync<InvalidOperationException>(host.StartAsync(Token))).Message.ShouldBe(
+            "The cluster lacks groups that this application uses: 'orders' at node1, node2; 'pages' at node1, node2. "
+            + "Add them to every member that owns keys; pinyon-server takes --groups orders,pages.");
+    }
+
+    private static ValueTask<string> CachedAsync(IHost host, string made) => host.Services
+        .GetRequiredService<HybridCache>()
+        .GetOrCreateAsync("pine", _ => ValueTask.FromResult(made), cancellationToken: Token);
+
+    private static CacheGroup GroupOf(IHost host, string name) =>
+        host.Services.GetRequiredKeyedService<CacheGroup>(name);
+
+    private IHost Build(params string[] groups)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        PinyonBuilder pinyon = builder.AddPinyon(options => options.RequestTimeout = TimeSpan.FromMinutes(1))
+            .JoinAsLiteMember(_cluster.Nodes[0].Peer)
+            .AddHybridCache();
+        foreach (string group in groups) pinyon.AddGroup(group);
+        return builder.Build();
+    }
+}

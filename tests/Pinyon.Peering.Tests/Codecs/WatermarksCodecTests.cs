@@ -1,0 +1,62 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+public sealed class WatermarksCodecTests
+{
+    private static readonly GroupWatermarks Watermarks = new("pine", 0x11, 0x22, [new(0x33, 0x44), new(0x55, 0x66)]);
+
+    [Fact]
+    public void Write_TwoTags_IsTheseBytes() => Convert.ToHexString(BytesOf(Watermarks)).ShouldBe(string.Concat(
+        "1000", "1100000000000000", "2200000000000000", // header length, watermarks of the group and other tags
+        "2A000000", "0400", "70696E65", "02000000",              // length of the meta part, group, number of tags
+        "3300000000000000", "4400000000000000",
+        "5500000000000000", "6600000000000000"));
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(GroupWatermarks.MaxTags)]
+    public void Read_WhatWasWritten_IsTheSame(int count)
+    {
+        KeyValuePair<ulong, ulong>[] tags =
+            [.. Enumerable.Range(0, count).Select(i => KeyValuePair.Create((ulong)i, (ulong)(i + 1)))];
+
+        WatermarksCodec.Read(BytesOf(Watermarks with { Tags = tags }), out GroupWatermarks? read)
+            .ShouldBe(ProtocolError.None);
+
+        (read!.Group, read.All, read.OtherTags).ShouldBe(("pine", 0x11UL, 0x22UL));
+        read.Tags.ShouldBe(tags);
+    }
+
+    [Fact]
+    public void Read_CutAtAnyByteOrWithOneLeftOver_IsMalformed()
+    {
+        byte[] bytes = BytesOf(Watermarks);
+        for (int i = 0; i < bytes.Length; i++)
+        {
+            WatermarksCodec.Read(bytes.AsMemory(0, i), out _).ShouldBe(ProtocolError.Malformed, $"{i} bytes");
+        }
+
+        WatermarksCodec.Read((byte[])[.. bytes, 0], out _).ShouldBe(ProtocolError.Malformed);
+    }
+
+    [Theory]
+    [InlineData(GroupWatermarks.MaxTags, ProtocolError.Malformed)]
+    [InlineData(GroupWatermarks.MaxTags + 1, ProtocolError.TooManyItems)]
+    public void Read_MoreTagsAnnouncedThanThere_TakesNoMemoryForThem(int count, object fault)
+    {
+        byte[] bytes = BytesOf(Watermarks);
+        BitConverter.TryWriteBytes(bytes.AsSpan(28), count).ShouldBeTrue();
+
+        WatermarksCodec.Read(bytes, out _).ShouldBe((ProtocolError)fault);
+    }
+
+    private static byte[] BytesOf(GroupWatermarks watermarks)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        WatermarksCodec.Write(watermarks, bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
+}

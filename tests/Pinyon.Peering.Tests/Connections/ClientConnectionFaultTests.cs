@@ -1,0 +1,339 @@
+using System.Net;
+using System.Net.Sockets;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>Tests the client end of a peer connection with owners that reply incorrectly, late or never.</summary>
+/// <remarks>Keep-alive pings are tested in <see cref="PeerConnectionVirtualTimeTests"/>.</remarks>
+public sealed class ClientConnectionFaultTests : IDisposable
+{
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
+    private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
+
+    private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
+    private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
+    private Peer _connection;
+    private volatile bool _hasThreads = true;
+
+    public ClientConnectionFaultTests()
+    {
+        _owner.Start();
+        _connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+    }
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose()
+    {
+        _connection.Dispose();
+        _watchdog.Dispose();
+        _owner.Dispose();
+    }
+
+    [Fact]
+    public async Task Send_RepliesInAnotherOrder_FindTheirRequests()
+    {
+        Task<PeerReply> first = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        uint one = await owner.ReadCallAsync();
+        Task<PeerReply> second = SendAsync();
+        uint two = await owner.ReadCallAsync();
+
+        await owner.ReplyAsync(two, Reply with { RingChecksum = 22 });
+        await owner.ReplyAsync(one, Reply with { RingChecksum = 11 });
+
+        (await first.WaitAsync(LongTimeout, Token)).RingChecksum.ShouldBe(11UL);
+        (await second.WaitAsync(LongTimeout, Token)).RingChecksum.ShouldBe(22UL);
+    }
+
+    [Fact]
+    public async Task Send_UnsolicitedReply_IsIgnored()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+
+        await owner.ReplyAsync(call + 1, Reply);
+        await owner.ReplyAsync(call, Reply);
+        await owner.ReplyAsync(call, Reply);
+
+        (await asked.WaitAsync(LongTimeout, Token)).RingChecksum.ShouldBe(1UL);
+        Task<PeerReply> next = SendAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await next.WaitAsync(LongTimeout, Token);
+    }
+
+    [Theory]
+    [InlineData(RejectionCode.Unsupported, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Invalid, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Failed, PeerFailure.InvalidMessage, false)]
+    [InlineData((RejectionCode)200, PeerFailure.InvalidMessage, false)]
+    [InlineData(RejectionCode.Busy, PeerFailure.Busy, false)]
+    [InlineData(RejectionCode.ReplyLost, PeerFailure.Busy, true)]
+    internal async Task Send_Rejection_MapsToItsFailureWithTheReason(
+        RejectionCode refusal, PeerFailure failure, bool wasOfReply)
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+
+        await owner.SendAsync(RawPeerConnection.Frame(
+            await owner.ReadCallAsync(), FrameType.Rejection, [(byte)refusal, .. "the reason"u8]));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
+        told.Failure.ShouldBe(failure);
+        told.Message.ShouldEndWith("the reason");
+        told.WasNeverSent.ShouldBeFalse();
+        told.IsReplyFailure.ShouldBe(wasOfReply);
+    }
+
+    [Fact]
+    public async Task Send_ReplyOfAnUnknownType_IsInvalidMessageForItsCallerAlone()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+
+        await owner.SendAsync(RawPeerConnection.Frame(await owner.ReadCallAsync(), (FrameType)250));
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
+        Task<PeerReply> next = SendAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await next.WaitAsync(LongTimeout, Token);
+    }
+
+    [Fact]
+    public async Task Send_MemberWithoutACommonVersion_IsInvalidMessageNamesTheVersionsAndWasNeverSent()
+    {
+        PeerHello older = PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 };
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner, new HelloMessage(older));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
+
+        told.Failure.ShouldBe(PeerFailure.InvalidMessage);
+        told.Message.ShouldEndWith("it supports only versions 0 to 0 of the protocol");
+        told.WasNeverSent.ShouldBeTrue();
+        await owner.WaitForCloseAsync();
+    }
+
+    [Fact]
+    public async Task Send_MemberThatRefusesTheConnection_ReportsItsReason()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner, new HelloMessage(PeerHello.Unknown, "Not today."));
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
+
+        told.Message.ShouldEndWith("it refused the connection: Not today.");
+        told.WasNeverSent.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Send_MemberThatNeverSaysHello_IsUnreachableAndWasNeverSent()
+    {
+        _connection.Dispose();
+        _connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = TimeSpan.FromMilliseconds(300) });
+        Task<PeerReply> asked = SendAsync();
+        using Socket owner = await _owner.AcceptSocketAsync(Token);
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
+
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.Message.ShouldContain("hello");
+        told.WasNeverSent.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Send_LoadWhoseCallerCancels_NotifiesTheOwner()
+    {
+        using var leaving = new CancellationTokenSource();
+        PeerRequest load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
+        Task<PeerReply> asked = _connection.SendAsync(load, LongTimeout, leaving.Token).AsTask();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+
+        await leaving.CancelAsync();
+
+        (await owner.ReadAsync()).Frame.ShouldBe(new FrameHeader(0, call, FrameType.Cancel));
+        await Should.ThrowAsync<OperationCanceledException>(asked);
+    }
+
+    [Fact]
+    public async Task Send_ReplyThatIsMalformed_IsInvalidMessageForItsCallerAlone()
+    {
+        Task<PeerReply> first = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        uint one = await owner.ReadCallAsync();
+        Task<PeerReply> second = SendAsync();
+        uint two = await owner.ReadCallAsync();
+
+        await owner.SendAsync(RawPeerConnection.Frame(one, FrameType.Reply, 0xff, 0xff, 0xff));
+        await owner.ReplyAsync(two, Reply with { Results = [] });
+        Task<PeerReply> third = SendAsync();
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+
+        await third.WaitAsync(LongTimeout, Token);
+        (await Should.ThrowAsync<PeerException>(first)).Failure.ShouldBe(PeerFailure.InvalidMessage);
+        (await Should.ThrowAsync<PeerException>(second)).Message.ShouldContain("0 results for 1 items");
+    }
+
+    [Fact]
+    public async Task Send_MemberThatSpeaksHttp_IsInvalidMessageAndNotTooLarge()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using var owner = new RawPeerConnection(await _owner.AcceptSocketAsync(Token));
+        await owner.ReadHelloAsync();
+
+        await owner.SendAsync("HTTP/1.1 400 Bad Request\r\n\r\n"u8.ToArray());
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
+    }
+
+    [Fact]
+    public async Task Send_FrameTooLong_ClosesTheConnectionAndTheNextIsNew()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, await owner.ReadCallAsync(), FrameType.Reply).Write(header);
+        await owner.SendAsync(header);
+
+        (await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token))).Failure
+            .ShouldBe(PeerFailure.InvalidMessage);
+
+        await SendOnNextConnectionAsync();
+    }
+
+    [Fact]
+    public async Task Send_WhoseReplyCameBeforeTheConnectionBroke_HasIt()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        uint call = await owner.ReadCallAsync();
+        byte[] header = new byte[FrameHeader.HeaderLength];
+        new FrameHeader(uint.MaxValue, 1, FrameType.Reply).Write(header);
+
+        await owner.SendAsync([.. RawPeerConnection.Frame(call, Reply), .. header]);
+
+        (await asked.WaitAsync(LongTimeout, Token)).RingChecksum.ShouldBe(1UL);
+        await SendOnNextConnectionAsync();
+    }
+
+    [Fact]
+    public async Task Send_OwnerThatLeaves_IsUnreachableAndMayHaveBeenReceived()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using (RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner))
+        {
+            await owner.ReadCallAsync();
+        }
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.WasNeverSent.ShouldBeFalse();
+        await SendOnNextConnectionAsync();
+    }
+
+    [Fact]
+    public async Task Send_NothingThere_IsUnreachableAndWasNeverSent()
+    {
+        _owner.Stop();
+
+        PeerException told = await Should.ThrowAsync<PeerException>(SendAsync().WaitAsync(LongTimeout, Token));
+
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.WasNeverSent.ShouldBeTrue();
+        told.Message.ShouldStartWith("node1 (127.0.0.1:");
+        told.Message.ShouldContain("is unreachable");
+    }
+
+    [Fact]
+    public async Task Send_WithoutAThreadForTheConnection_IsUnreachableAndTheNextConnectionIsNew()
+    {
+        _hasThreads = false;
+
+        PeerException told = await Should.ThrowAsync<PeerException>(SendAsync);
+
+        told.WasNeverSent.ShouldBeTrue();
+        _hasThreads = true;
+        await SendOnNextConnectionAsync();
+    }
+
+    [Fact]
+    public async Task Caller_ThatBlocksTheConnectionWhileThereIsNoOtherThread_ClosesOnlyTheConnection()
+    {
+        Task<PeerReply> unanswered = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        await owner.ReadCallAsync();
+        _hasThreads = false;
+        Task blocking = SendAsync().ContinueWith(
+            _ => SpinWait.SpinUntil(() => unanswered.IsCompleted, LongTimeout),
+            Token,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+
+        (await Should.ThrowAsync<PeerException>(unanswered)).Message.ShouldContain("There is no other thread");
+        await blocking;
+    }
+
+    [Fact]
+    public async Task Send_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows()
+    {
+        Task<PeerReply> first = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        using Peer connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+        PeerRequest large = PeerRequests.Set("k"u8, new byte[60 << 10]);
+
+        var asked = new List<Task<PeerReply>>();
+        while (asked.Count < 10_000 && !asked.Exists(static task => task.IsFaulted))
+        {
+            asked.Add(connection.SendAsync(large, LongTimeout, Token).AsTask());
+        }
+
+        PeerException told = await Should.ThrowAsync<PeerException>(asked.Find(static task => task.IsFaulted)!);
+        told.Failure.ShouldBe(PeerFailure.Busy);
+        connection.Dispose();
+        foreach (Task<PeerReply> task in asked)
+        {
+            await Should.ThrowAsync<PeerException>(task);
+        }
+
+        _connection.Dispose();
+        await Should.ThrowAsync<PeerException>(first);
+    }
+
+    private Peer Connect(PeerConnectionOptions options)
+    {
+        var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
+        var bulk = new BulkClient(member, new PeeringOptions(), MessageBudgets.Unbounded);
+        Action<ClientConnection> carry = connection =>
+            new ClientConnectionDriver(connection, member, options, _watchdog) { StartThread = StartThread }.Start();
+        return new Peer(member, options, carry, bulk, observer: null, onDisposed: static _ => { });
+    }
+
+    private void StartThread(Action run, Action<Exception> onFault)
+    {
+        if (!_hasThreads) throw new IOException("There is no other thread.");
+        ConnectionThread.Start(run, onFault);
+    }
+
+    private async Task SendOnNextConnectionAsync()
+    {
+        Task<PeerReply> asked = SendAsync();
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await asked.WaitAsync(LongTimeout, Token);
+    }
+
+    private Task<PeerReply> SendAsync() =>
+        _connection.SendAsync(PeerRequests.Set("k"u8, [1]), LongTimeout, Token).AsTask();
+}

@@ -1,0 +1,241 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+public sealed class FrameWriterTests : IAsyncLifetime
+{
+    private const int FrameLength = FrameHeader.HeaderLength + 1;
+
+    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+    private readonly BlockingCollection<Exception> _errors = [];
+    private readonly ManualTimeProvider _time = new();
+    private readonly WriteCoalescer _coalescer = new();
+    private readonly FrameWriter _writer;
+    private PollingSocketStream _socket = null!;
+    private Socket _other = null!;
+
+    public FrameWriterTests() => _writer = new FrameWriter(_errors.Add, _time);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        _listener.Start();
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(_listener.LocalEndpoint, Token);
+        _other = await _listener.AcceptSocketAsync(Token);
+        _socket = new PollingSocketStream(socket);
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _socket.Dispose();
+        _other.Dispose();
+        _listener.Dispose();
+        _errors.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    [Fact]
+    public async Task Add_BeforeItIsOpen_IsSentAfterThePreface()
+    {
+        Add(1);
+        _writer.QueuedBytes.ShouldBe(FrameLength);
+
+        _writer.Open(_socket, "preface"u8, watermarks: []);
+
+        byte[] sent = await ReadAsync(7 + FrameLength);
+        sent[..7].ShouldBe("preface"u8.ToArray());
+        sent[^1].ShouldBe((byte)1);
+        _writer.QueuedBytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Add_ByACoalescingThread_IsDelayedAndOthersAreNot()
+    {
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _coalescer.Begin();
+
+        Add(1);
+        _writer.QueuedBytes.ShouldBe(FrameLength);
+        OnAnotherThread(() => Add(2));
+        int left = _writer.QueuedBytes;
+        _coalescer.Flush();
+
+        left.ShouldBe(0);
+        (await ReadAsync(2 * FrameLength)).Where((_, at) => at % FrameLength == FrameLength - 1).ShouldBe([1, 2]);
+    }
+
+    [Fact]
+    public void Coalescing_EndedByAnotherThread_FlushesAllConnectionsAndDelaysNothingMore()
+    {
+        var second = new FrameWriter(_errors.Add, _time);
+        second.Open(Stream.Null, hello: default, watermarks: []);
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _coalescer.Begin();
+        Add(1);
+        second.Add(1, FrameType.Ping);
+        (int, int) held = (_writer.QueuedBytes, second.QueuedBytes);
+
+        OnAnotherThread(_coalescer.Flush);
+        Add(2);
+
+        held.ShouldBe((FrameLength, FrameHeader.HeaderLength));
+        (_writer.QueuedBytes, second.QueuedBytes).ShouldBe((0, 0));
+    }
+
+    [Fact]
+    public void Add_ManyByACoalescingThread_AreSentADozenAtATimeAndTheRestAtTheFlush()
+    {
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _coalescer.Begin();
+
+        int[] backlogs = [.. Enumerable.Range(1, 30).Select(number =>
+        {
+            Add((byte)number);
+            return _writer.QueuedBytes / FrameLength;
+        })];
+
+        int[] dozen = [.. Enumerable.Range(1, 11), 0];
+        backlogs.ShouldBe([.. dozen, .. dozen, .. dozen.Take(6)]);
+        _coalescer.Flush();
+        _writer.QueuedBytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public void Add_AfterCoalesceUntilNextTask_IsSentWithTheSchedulersNextTask()
+    {
+        var threads = new ManualScheduler();
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _writer.CoalesceUntilNextTask(threads);
+        _writer.CoalesceUntilNextTask(threads);
+
+        Add(1);
+        Add(2);
+        _writer.QueuedBytes.ShouldBe(2 * FrameLength);
+
+        threads.RunAll().ShouldBe(1);
+        _writer.QueuedBytes.ShouldBe(0);
+        Add(3);
+        _writer.QueuedBytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Add_ByAnotherThread_DoesNotWaitForAThreadThatCoalescesUntilItsNextTask()
+    {
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _writer.CoalesceUntilNextTask(new ManualScheduler());
+        Add(1);
+
+        await Task.Factory.StartNew(
+            () => Add(2), Token, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+        (await ReadAsync(2 * FrameLength)).Where((_, at) => at % FrameLength == FrameLength - 1).ShouldBe([1, 2]);
+    }
+
+    [Fact]
+    public void Open_WithALargePreface_WritesItInChunks()
+    {
+        using var stream = new WatchedStream();
+
+        _writer.Open(stream, new byte[1 << 20], watermarks: []);
+
+        stream.Length.ShouldBe(1 << 20);
+        stream.LongestWrite.ShouldBeLessThanOrEqualTo(64 << 10, "a slow network takes a piece in time, not all of it");
+    }
+
+    [Fact]
+    public void Add_AfterTheStreamFailed_ReportsOnceAndIsDropped()
+    {
+        _writer.Open(_socket, hello: default, watermarks: []);
+        _socket.Dispose();
+
+        Add(1);
+        Add(2);
+
+        _errors.Count.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Add_OtherSideReadsNothing_EndsItAfterFiveSeconds()
+    {
+        _writer.Open(_socket, default, []);
+        AddMegabytes(32);   // more than the kernel takes on both sides
+        await _time.WhenTimersAsync(1).WaitAsync(Token);
+
+        _time.Advance(FrameWriter.WriteTimeout - TimeSpan.FromMilliseconds(1));
+        _errors.ShouldBeEmpty();
+        _time.Advance(TimeSpan.FromMilliseconds(1));
+
+        _errors.Take(Token).ShouldBeOfType<TimeoutException>();
+    }
+
+    private void AddMegabytes(int count)
+    {
+        byte[] megabyte = new byte[FrameHeader.MaxMessageLength];
+        for (uint i = 0; i < count; i++)
+        {
+            _writer.TryAdd(i, FrameType.Reply, megabyte, static (bytes, writer) => writer.Write(bytes)).ShouldBeTrue();
+        }
+    }
+
+    private static void OnAnotherThread(ThreadStart work)
+    {
+        var thread = new Thread(work);
+        thread.Start();
+        thread.Join();
+    }
+
+    private void Add(byte number) => _writer
+        .TryAdd(number, FrameType.Reply, number, static (one, writer) => writer.Write([one])).ShouldBeTrue();
+
+    private async Task<byte[]> ReadAsync(int count)
+    {
+        byte[] bytes = new byte[count];
+        for (int at = 0; at < count;)
+        {
+            int read = await _other.ReceiveAsync(bytes.AsMemory(at), Token);
+            read.ShouldBeGreaterThan(0);
+            at += read;
+        }
+
+        return bytes;
+    }
+
+    private sealed class WatchedStream : MemoryStream
+    {
+        public int LongestWrite { get; private set; }
+
+        public override ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            LongestWrite = Math.Max(LongestWrite, buffer.Length);
+            return base.WriteAsync(buffer, cancellationToken);
+        }
+    }
+
+    /// <summary>A scheduler that runs its tasks only when the test requests it.</summary>
+    private sealed class ManualScheduler : TaskScheduler
+    {
+        private readonly Queue<Task> _tasks = [];
+
+        public int RunAll()
+        {
+            int count = 0;
+            for (; _tasks.TryDequeue(out Task? task); count++) TryExecuteTask(task);
+            return count;
+        }
+
+        protected override void QueueTask(Task task) => _tasks.Enqueue(task);
+
+        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
+
+        protected override IEnumerable<Task> GetScheduledTasks() => _tasks;
+    }
+}

@@ -1,0 +1,162 @@
+using System.Net.Sockets;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>Checks that neither requests that wait at the server nor slow readers delay other requests.</summary>
+public sealed class PeerRequestLimiterTests : IAsyncLifetime
+{
+    private static readonly PeerRequest Load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
+    private static readonly PeerRequest Revoke = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Invalidate };
+
+    private readonly WaitingLoadsHandler _handler = new();
+    private GrpcHost _host = null!;
+    private RawPeerConnection _client = null!;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        _host = await GrpcHost.StartAsync(_handler);
+        _client = await ConnectAsync();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        await _host.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation()
+    {
+        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
+
+        await _client.SendAsync(loads, RawPeerConnection.Frame(100_000, Load), RawPeerConnection.Frame(100_001, Revoke));
+
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.RequestId, frame.Type, words[0]).ShouldBe((100_000U, FrameType.Rejection, (byte)RejectionCode.Busy));
+        await _client.ReadReplyAsync(100_001);
+        _handler.Waiting.ShouldBe(PeerRequestLimiter.MaxLoads);
+    }
+
+    [Fact]
+    public async Task Load_WhoseCallerCancelled_IsCancelledAndReleasesItsPermit()
+    {
+        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
+        await _client.SendAsync(loads, RawPeerConnection.Frame(0, FrameType.Ping));
+        await _client.ReadAsync();
+
+        await _client.SendAsync(RawPeerConnection.Frame(7, FrameType.Cancel));
+
+        await EventuallyAsync(() => _handler.Waiting == PeerRequestLimiter.MaxLoads - 1);
+        uint call = 100_000;
+        do
+        {
+            // The permit is released shortly after the handler completes.
+            await _client.SendAsync(RawPeerConnection.Frame(++call, Load), RawPeerConnection.Frame(0, FrameType.Ping));
+        }
+        while ((await _client.ReadAsync()).Frame.Type is FrameType.Rejection
+            && (await _client.ReadAsync()).Frame.Type is FrameType.Pong);
+        _handler.Waiting.ShouldBe(PeerRequestLimiter.MaxLoads);
+        _host.Warnings.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Client_ThatLeaves_HasItsLoadsCancelled()
+    {
+        await _client.SendAsync(RawPeerConnection.Frame(1, Load), RawPeerConnection.Frame(2, Load), RawPeerConnection.Frame(0, FrameType.Ping));
+        await _client.ReadAsync();
+        _handler.Waiting.ShouldBe(2);
+
+        _client.Dispose();
+
+        await EventuallyAsync(() => _handler.Waiting == 0);
+    }
+
+    [Fact]
+    public async Task Client_ThatIsSlowToRead_GetsEveryReplyAndDelaysNoOther()
+    {
+        const int Count = 2_000;
+        _handler.Padding = 60 << 10;
+        byte[] gets = [.. Numbers(Count).SelectMany(call => RawPeerConnection.Frame(call, PeerRequests.Get("k"u8)))];
+
+        // The replies fill the kernel buffers on both sides and the server's own limit long before all 120 MB are
+        // written.
+        await _client.SendAsync(gets, RawPeerConnection.Frame(Count, Revoke));
+        using RawPeerConnection other = await ConnectAsync();
+        await other.SendAsync(RawPeerConnection.Frame(1, Revoke));
+        await other.ReadAsync();
+        await EventuallyAsync(() => _handler.Answered == Count + 2);
+
+        Dictionary<FrameType, int> answers = [];
+        for (int read = 0; read < Count; read++)
+        {
+            FrameType kind = (await _client.ReadAsync()).Frame.Type;
+            answers[kind] = answers.GetValueOrDefault(kind) + 1;
+        }
+
+        answers.Keys.ShouldBe([FrameType.Reply, FrameType.DeferredReply, FrameType.Rejection], ignoreOrder: true);
+        answers[FrameType.DeferredReply].ShouldBe(DeferredReplyStore.MaxCount);
+    }
+
+    [Fact]
+    public async Task Client_ThatReadsNothing_IsClosedBeforeMemoryGrows()
+    {
+        byte[] pings = [.. Numbers(10_000).SelectMany(call => RawPeerConnection.Frame(call, FrameType.Ping))];
+
+        async Task FloodAsync()
+        {
+            while (true) await _client.SendAsync(pings);
+        }
+
+        await Should.ThrowAsync<SocketException>(FloodAsync().WaitAsync(TimeSpan.FromMinutes(1), Token));
+
+        _host.Warnings.ShouldContain(line => line.Contains("does not read its replies"));
+    }
+
+    [Fact]
+    public async Task Clients_WithPartialFrames_AreClosedLargestFirst()
+    {
+        byte[] part = RawPeerConnection.Frame(1, FrameType.Request, new byte[FrameHeader.MaxMessageLength])[..^1];
+        const int Count = 3 * (int)(ConnectionMemoryLimiter.MaxBytes / FrameHeader.MaxMessageLength);
+        List<RawPeerConnection> hoarders = [];
+        try
+        {
+            for (int i = 0; i < Count; i++)
+            {
+                hoarders.Add(await ConnectAsync());
+                await hoarders[^1].SendAsync(part);
+            }
+
+            await EventuallyAsync(() => _host.Warnings.Any(line => line.Contains("total buffer limit")));
+            await _client.SendAsync(RawPeerConnection.Frame(1, Revoke));
+            await _client.ReadReplyAsync(1);
+        }
+        finally
+        {
+            hoarders.ForEach(static connection => connection.Dispose());
+        }
+    }
+
+    private static IEnumerable<uint> Numbers(int count) => Enumerable.Range(0, count).Select(static i => (uint)i);
+
+    private static async Task EventuallyAsync(Func<bool> holds)
+    {
+        while (!holds())
+        {
+            Token.ThrowIfCancellationRequested();
+            await Task.Yield();
+        }
+    }
+
+    private async Task<RawPeerConnection> ConnectAsync()
+    {
+        RawPeerConnection connection = await RawPeerConnection.ConnectAsync(_host.Address, new HelloMessage(PeerHello.Unknown));
+        await connection.ReadHelloAsync();
+        return connection;
+    }
+}

@@ -1,0 +1,160 @@
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+public sealed class PendingRequestsTests
+{
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly PeerReply Reply = new(1, 2, []);
+    private static readonly PeerRequest Request = PeerRequests.Get("k"u8);
+
+    private readonly ManualTimeProvider _time = new();
+    private readonly PendingRequests _calls;
+
+    public PendingRequestsTests() => _calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Call_WhoseReplyCame_ReturnsItAndFreesItsId()
+    {
+        PendingRequest call = Open(Second);
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
+
+        Complete(call.Id);
+
+        (await answer).ShouldBe(Reply);
+        _calls.Remove(call.Id).ShouldBeNull();
+        _calls.IsEmpty.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Call_ThatTimesOut_FailsAlone()
+    {
+        Task<PeerReply> hasty = Open(Second).ReplyTask.AsTask();
+        PendingRequest patientCall = Open(3 * Second);
+        Task<PeerReply> patient = patientCall.ReplyTask.AsTask();
+        Task<PeerReply> middle = Open(2 * Second).ReplyTask.AsTask();
+
+        _time.Advance(Second);
+        await Should.ThrowAsync<TimeoutException>(hasty);
+        middle.IsCompleted.ShouldBeFalse();
+        _time.Advance(Second);
+        await Should.ThrowAsync<TimeoutException>(middle);
+        Complete(patientCall.Id);
+
+        (await patient).ShouldBe(Reply);
+    }
+
+    [Fact]
+    public async Task Call_UsedAgain_IsNotEndedByWhatBelongedToItsFirstUse()
+    {
+        using var leaving = new CancellationTokenSource();
+        PendingRequest first = Open(Second);
+        first.CallerToken = leaving.Token;
+        first.RegisterCancellation();
+        ValueTask<PeerReply> answer = first.ReplyTask;
+        Complete(first.Id);
+        (await answer).ShouldBe(Reply);
+        PendingRequest second = Open(3 * Second);
+        second.ShouldBeSameAs(first);
+        Task<PeerReply> waits = second.ReplyTask.AsTask();
+
+        await leaving.CancelAsync();
+        _time.Advance(Second);
+
+        waits.IsCompleted.ShouldBeFalse();
+        Complete(second.Id);
+        (await waits).ShouldBe(Reply);
+    }
+
+    [Fact]
+    public async Task Call_ThatIsCancelled_FailsWithItsToken()
+    {
+        using var leaving = new CancellationTokenSource();
+        PendingRequest call = Open(Second);
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
+        call.CallerToken = leaving.Token;
+        call.RegisterCancellation();
+
+        await leaving.CancelAsync();
+
+        (await Should.ThrowAsync<OperationCanceledException>(answer)).CancellationToken.ShouldBe(leaving.Token);
+        _calls.Remove(call.Id).ShouldBeNull();
+    }
+
+    [Theory]
+    [InlineData(PeerOperation.Load, true)]
+    [InlineData(PeerOperation.Get, false)]
+    internal async Task Call_ThatIsCancelled_SaysSoIfTheOtherSideMayWait(PeerOperation operation, bool isTold)
+    {
+        List<uint> left = [];
+        var calls = new PendingRequests(
+            static () => new TimeoutException(), observer: null, _time) { OnLoadCancelled = left.Add };
+        using var leaving = new CancellationTokenSource();
+        calls.TryAdd(Request with { Operation = operation }, Second, out PendingRequest? call).ShouldBeTrue();
+        uint number = call.Id;
+        Task<PeerReply> answer = call.ReplyTask.AsTask();
+        call.CallerToken = leaving.Token;
+        call.RegisterCancellation();
+
+        await leaving.CancelAsync();
+
+        await Should.ThrowAsync<OperationCanceledException>(answer);
+        left.ShouldBe(isTold ? [number] : []);
+        calls.Close(new TimeoutException());
+    }
+
+    [Fact]
+    public async Task Open_WhenAllIdsAreInUse_IsRefusedUntilOneIsFree()
+    {
+        PendingRequest[] all = [.. Enumerable.Range(0, PendingRequests.MaxCount).Select(_ => Open(Second))];
+        _calls.TryAdd(Request, Second, out _).ShouldBeFalse();
+
+        Task<PeerReply> answer = all[7].ReplyTask.AsTask();
+        Complete(all[7].Id);
+        (await answer).ShouldBe(Reply);
+
+        _calls.TryAdd(Request, Second, out _).ShouldBeTrue();
+        all.Select(call => call.Id).Distinct().Count().ShouldBe(all.Length);
+    }
+
+    [Fact]
+    public async Task Close_WithCallsOpen_FailsThemAndLaterCalls()
+    {
+        Task<PeerReply> answer = Open(Second).ReplyTask.AsTask();
+
+        _calls.Close(new InvalidOperationException("gone"));
+
+        (await Should.ThrowAsync<InvalidOperationException>(answer.WaitAsync(30 * Second, Token)))
+            .Message.ShouldBe("gone");
+        _calls.TryAdd(Request, Second, out _).ShouldBeFalse();
+        _time.PendingTimers.ShouldBe(0);
+    }
+
+    [Fact]
+    public void Open_WithTheLongestTimeOfANode_FitsATimerOfTheSystem()
+    {
+        var calls = new PendingRequests(static () => new TimeoutException(), observer: null, TimeProvider.System);
+
+        calls.TryAdd(Request, PinyonNodeOptions.MaxRequestTimeout, out _).ShouldBeTrue();
+
+        calls.Close(new TimeoutException());
+    }
+
+    private PendingRequest Open(TimeSpan timeout)
+    {
+        _calls.TryAdd(Request, timeout, out PendingRequest? call).ShouldBeTrue();
+        return call;
+    }
+
+    private void Complete(uint number)
+    {
+        PendingRequest call = _calls.Remove(number).ShouldNotBeNull();
+        call.SetOutcome(Reply, null);
+        call.Complete();
+    }
+}

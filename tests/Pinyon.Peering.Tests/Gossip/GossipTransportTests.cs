@@ -1,0 +1,217 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Microsoft.Extensions.Logging;
+using Pinyon.Membership.Gossip;
+using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Gossip;
+using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Peering.Tests.Identity;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Peering.Tests.Gossip;
+
+/// <summary>Tests gossip over a real peer port, with and without member authentication.</summary>
+public sealed class GossipTransportTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Join_ThroughOneMember_MakesAllKnowAll(bool isProven)
+    {
+        string[] secrets = isProven ? [MemberFiles.Secret] : [];
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets);
+        await using GossipingNode two = await GossipingNode.StartAsync("two", [one.Address], secrets);
+        await using GossipingNode three = await GossipingNode.StartAsync("three", [two.Address], secrets);
+
+        foreach (GossipingNode node in new[] { one, two, three }) await node.SeesAsync("one", "three", "two");
+    }
+
+    [Fact]
+    public async Task Join_WithAnotherSecret_IsRefusedByThePort()
+    {
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [MemberFiles.Secret]);
+        PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
+        GossipClient outsider = ClientWithoutTimeLimit(identity);
+
+        await Should.ThrowAsync<AuthenticationException>(
+            outsider.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), useNewConnection: false, Token));
+
+        (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");
+        one.Membership.Current.Members.Length.ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Send_SeveralTimes_ArrivesOverAnOldConnectionAndOverNewOnes(bool afresh)
+    {
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
+        GossipClient client = ClientWithoutTimeLimit();
+        for (int i = 0; i < 3; i++)
+        {
+            await client.SendAsync(new GossipPeer(one.Address, "one"), Hello("pinyon", $"m{i}"), afresh, Token);
+        }
+
+        one.Membership.Current.Members.Select(member => member.Name).ShouldBe(["m0", "m1", "m2", "one"]);
+    }
+
+    [Fact]
+    public async Task SendGossip_OverAMembersPeerConnection_Arrives()
+    {
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
+        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
+        using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
+
+        peer.SendGossip(Hello("pinyon", "by lane"));
+
+        await one.SeesAsync("by lane", "one");
+    }
+
+    [Fact]
+    public async Task Port_ThatGetsOtherMessages_DropsThemAndLogsOnce()
+    {
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
+        GossipClient client = ClientWithoutTimeLimit();
+        var to = new GossipPeer(one.Address);
+        byte[] good = Hello("pinyon");
+        byte[] older = [.. good[..2], 0, 0, .. good[4..]], newer = [.. good[..2], 9, 9, .. good[4..]];
+        byte[] lying = [0xFF, 0x7F, .. good[2..]];
+
+        foreach (byte[] message in new[] { Hello("theirs"), new byte[100], older, newer, lying, good[..^1] })
+        {
+            await client.SendAsync(to, message, useNewConnection: false, Token);
+        }
+
+        one.Membership.Statistics.Dropped.ShouldBe(6);
+        one.Membership.Current.Members.Length.ShouldBe(1);
+        one.Log.Lines.ShouldHaveSingleItem().ShouldContain("its sender belongs to another cluster");
+    }
+
+    [Fact]
+    public async Task Send_ToManyDifferentAddresses_LeavesNoConnectionOpen()
+    {
+        const int count = 100;
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
+        GossipClient client = ClientWithoutTimeLimit();
+
+        for (int i = 1; i <= count; i++)
+        {
+            var to = new GossipPeer(new HostPort($"127.0.0.{i}", one.Address.Port), $"n{i}", (ulong)i);
+            await client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token);
+        }
+
+        one.Connections.ShouldBeLessThan(count / 2); // the port notices the closed connections slightly later
+    }
+
+    [Fact]
+    public async Task Send_AboveTheConcurrencyLimit_SkipsUnknownMembersFirst()
+    {
+        using var silent = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        silent.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        silent.Listen(2 * GossipClient.MaxConcurrentSends);
+        var address = new HostPort("127.0.0.1", ((IPEndPoint)silent.LocalEndPoint!).Port);
+        var time = new ManualTimeProvider();
+        var client = new GossipClient(new PeeringOptions { TimeProvider = time }, _ => null);
+
+        List<Task> toUnknownMembers = Send(new GossipPeer(address, "stranger", 1));
+        List<Task> toSeeds = Send(new GossipPeer(address));
+
+        toUnknownMembers.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSendsToUnknownMembers);
+        toSeeds.Count(task => !task.IsCompleted)
+            .ShouldBe(GossipClient.MaxConcurrentSends - GossipClient.MaxSendsToUnknownMembers);
+        time.Advance(TimeSpan.FromSeconds(1));
+        await Task.WhenAll([.. toUnknownMembers, .. toSeeds]).ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        Send(new GossipPeer(address)).Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxConcurrentSends);
+
+        List<Task> Send(GossipPeer to) =>
+        [
+            .. Enumerable.Range(0, GossipClient.MaxConcurrentSends + 1)
+                .Select(_ => client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token)),
+        ];
+    }
+
+    /// <summary>
+    /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
+    /// </summary>
+    private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
+        new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
+
+    /// <summary>Encodes a gossip message that reports a member as alive.</summary>
+    private static byte[] Hello(string cluster, string name = "new")
+    {
+        var member = new Member(name, "127.0.0.1:1") { RunId = 5 };
+        var message = new GossipMessage(GossipMessageType.Rumors)
+        {
+            From = GossipPeer.FromMember(member),
+            Rumors = [new Rumor(member, 1)],
+        };
+        return GossipCodec.Write(message, cluster);
+    }
+
+    /// <summary>A peer port with a gossip membership provider.</summary>
+    private sealed class GossipingNode : IAsyncDisposable
+    {
+        private readonly PeerTransport _transport;
+        private readonly PeerServer _server;
+
+        private GossipingNode(
+            string name, IReadOnlyList<HostPort> seeds, PeerIdentity? identity, IPAddress address)
+        {
+            var options = new PeeringOptions { Identity = identity, InsecurePeers = true };
+            var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
+            Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
+            _transport = new PeerTransport(options);
+            Membership = _transport.Join(
+                new GossipOptions { Self = new Member(name, Address.ToString()), Seeds = seeds }, loggers);
+            _server = new PeerServer(
+                new RecordingPeerHandler(),
+                MessageBudgets.Unbounded,
+                new IPEndPoint(address, Address.Port),
+                options,
+                loggers,
+                Membership);
+        }
+
+        public HostPort Address { get; }
+
+        public GossipMembership Membership { get; }
+
+        public LogRecorder Log { get; } = new();
+
+        public long Connections => _server.Statistics.BulkConnections + _server.Statistics.PeerConnections;
+
+        public static async Task<GossipingNode> StartAsync(
+            string name, IReadOnlyList<HostPort> seeds, string[] secrets, IPAddress? address = null)
+        {
+            var node = new GossipingNode(
+                name,
+                seeds,
+                secrets.Length > 0 ? MemberFiles.WithSecret(name, secrets) : null,
+                address ?? IPAddress.Loopback);
+            await node._server.StartAsync(Token);
+            await node.Membership.JoinAsync(Token);
+            return node;
+        }
+
+        public async Task SeesAsync(params string[] names)
+        {
+            await foreach (MembershipSnapshot snapshot in Membership.WatchAsync(Token))
+            {
+                if (snapshot.Members.Select(member => member.Name).SequenceEqual(names)) return;
+            }
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            await Membership.DisposeAsync();
+            await _server.DisposeAsync();
+            _transport.Dispose();
+        }
+    }
+}

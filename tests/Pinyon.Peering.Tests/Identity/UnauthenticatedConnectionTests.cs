@@ -1,0 +1,140 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Identity;
+using Pinyon.Peering.Tests.Connections;
+using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit;
+
+namespace Pinyon.Peering.Tests.Identity;
+
+/// <summary>
+/// Tests clients that lack the cluster's credentials but know everything else, including the ring checksum.
+/// </summary>
+/// <remarks>
+/// A node reads, writes, loads, grants leases and advances its clock only for requests that reach its handler.
+/// </remarks>
+public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
+{
+    private static readonly byte[] Greeting =
+    [
+        .. new HelloMessage(PeerHello.Unknown).ToBytes(),
+        .. RawPeerConnection.Frame(1, PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load }),
+        .. RawPeerConnection.Frame(2, PeerRequests.Set("k"u8, [1])),
+    ];
+
+    private readonly RecordingPeerHandler _handler = new();
+    private readonly TestAuthority _authority = new();
+    private readonly TestAuthority _other = new();
+    private readonly MemberFiles _files = new();
+    private GrpcHost _host = null!;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        _files.WriteAuthorities(_authority);
+        _files.WriteCertificate(_authority.Issue("node1"));
+        _host = await GrpcHost.StartAsync(
+            _handler, new PeeringOptions { Identity = PeerIdentity.FromCertificate("node1", _files.Certificate) });
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _host.DisposeAsync();
+        _authority.Dispose();
+        _other.Dispose();
+        _files.Dispose();
+    }
+
+    [Theory]
+    [InlineData("a peer connection")]
+    [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
+    public async Task NonMember_WithoutTls_IsClosedBeforeTheHandler(string text)
+    {
+        using RawPeerConnection connection = await RawPeerConnection.ConnectAsync(_host.Address);
+
+        await connection.SendAsync(text == "a peer connection" ? Greeting : Encoding.ASCII.GetBytes(text));
+
+        await connection.WaitForCloseAsync();
+        _handler.Requests.ShouldBeEmpty();
+    }
+
+    [Theory]
+    [InlineData("no certificate")]
+    [InlineData("expired")]
+    [InlineData("other CA")]
+    [InlineData("proof by a secret")]
+    public async Task NonMember_WithTls_IsClosedBeforeTheHandler(string kind)
+    {
+        using X509Certificate2? shown = kind switch
+        {
+            "expired" => _authority.Issue("node2", -9, -1),
+            "other CA" => _other.Issue("node2"),
+            "proof by a secret" =>
+                ClusterSecret.Parse(MemberFiles.Secret)[0].IssueCertificate("node2", TestAuthority.Now),
+            _ => null,
+        };
+
+        (await TrySendAsync(shown)).ShouldBeFalse();
+
+        _handler.Requests.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Member_InTheSameWay_ReachesTheHandler()
+    {
+        using X509Certificate2 shown = _authority.Issue("node2");
+
+        (await TrySendAsync(shown)).ShouldBeTrue();
+
+        _handler.Requests.ShouldNotBeEmpty();
+    }
+
+    private static async Task<bool> ReadBehindHelloAsync(Stream stream)
+    {
+        byte[] answer = new byte[4096];
+        int length;
+        int count = 0;
+        do
+        {
+            int read = await stream.ReadAsync(answer.AsMemory(count), Token);
+            if (read == 0) return false;
+            count += read;
+        }
+        while (HelloMessage.Read(answer.AsSpan(0, count), out _, out length) is not FrameReadStatus.Complete
+            || count == length);
+        return true;
+    }
+
+    /// <summary>Sends a request with the given client certificate, and returns whether a reply arrived.</summary>
+    private async Task<bool> TrySendAsync(X509Certificate2? shown)
+    {
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, _host.Address.Port, Token);
+        await using var stream = new SslStream(client.GetStream());
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = "",
+            ApplicationProtocols = [PeerProtocols.PeerConnection],
+            RemoteCertificateValidationCallback = static (_, owner, _, _) => owner is not null,
+            ClientCertificateContext =
+                shown is null ? null : SslStreamCertificateContext.Create(shown, additionalCertificates: null),
+        };
+        try
+        {
+            await stream.AuthenticateAsClientAsync(options, Token);
+            await stream.WriteAsync(Greeting, Token);
+            return await ReadBehindHelloAsync(stream);
+        }
+        catch (Exception fault) when (fault is IOException or AuthenticationException)
+        {
+            return false;
+        }
+    }
+}

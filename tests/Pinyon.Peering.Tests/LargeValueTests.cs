@@ -1,0 +1,163 @@
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests;
+
+/// <summary>Tests large values that are streamed from another member over real connections.</summary>
+/// <remarks>The tests measure the allocations of the process, so they run alone.</remarks>
+[Collection(Alone)]
+[CollectionDefinition(Alone, DisableParallelization = true)]
+public sealed class LargeValueTests : IAsyncDisposable
+{
+    private const string Alone = "large values";
+
+    /// <summary>A value size that exceeds the flow-control windows and buffers of a connection.</summary>
+    private const int LargeLength = 12 << 20;
+
+    /// <summary>A group whose entries are stored on two members.</summary>
+    private const string Replicated = "replicated";
+
+    private static readonly Member A = new("a", "127.0.0.1:1");
+
+    private readonly PeerTransport _transport = new(new PeeringOptions());
+    private readonly List<IAsyncDisposable> _started = [];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (IAsyncDisposable started in Enumerable.Reverse(_started)) await started.DisposeAsync();
+        _transport.Dispose();
+    }
+
+    [Fact]
+    public async Task Get_LargeValueOfAnOwnerThatIsUnknownHere_ReturnsIt()
+    {
+        (PinyonNode ownerNode, Member owner) = await StartAsync("c");
+        (PinyonNode askedNode, Member asked) = await StartAsync("b", owner);
+        PinyonNode node = Start("a", A, asked);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b" && askedNode.GetOwner(key).Name == "c");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+
+        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
+
+        entry.ShouldNotBeNull().Value.Length.ShouldBe(LargeLength);
+    }
+
+    [Fact]
+    public async Task OpenRead_CallerCancelsWhileItReads_IsCanceled()
+    {
+        (PinyonNode ownerNode, Member owner) = await StartAsync("b");
+        PinyonNode node = Start("a", A, owner);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).OpenAsync(key, Token);
+        await using Stream stream = entry.ShouldNotBeNull().Stream.ShouldNotBeNull();
+        using var leaving = new CancellationTokenSource();
+        await stream.ReadExactlyAsync(new byte[100_000], leaving.Token);
+
+        await leaving.CancelAsync();
+
+        await Should.ThrowAsync<OperationCanceledException>(
+            stream.ReadExactlyAsync(new byte[1 << 20], leaving.Token).AsTask());
+    }
+
+    [Fact]
+    public async Task Get_LargeValueOfAnotherMember_CountsUntilItsCallerHasIt()
+    {
+        (PinyonNode ownerNode, Member owner) = await StartAsync("b");
+        PinyonNode node = Start("a", A, owner);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+
+        await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
+
+        BudgetStatistics wholes = node.Budgets.Reassembly.Statistics;
+        (wholes.PeakBytes, wholes.Bytes).ShouldBe((LargeLength, 0));
+    }
+
+    [Fact]
+    public async Task Set_WithAReplica_IsNeverWholeInMemoryBesideTheStores()
+    {
+        (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);
+        PinyonNode node = Start("a", A, replica);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "a");
+        byte[] value = new byte[LargeLength];
+        new Random(1).NextBytes(value);
+        await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token); // warms up connections and pools
+
+        // Repeats the write, because pools grow only occasionally, but a copy of the value would be allocated every
+        // time.
+        const int Times = 5;
+        long least = long.MaxValue;
+        for (int i = 0; i < Times; i++)
+        {
+            long before = GC.GetTotalAllocatedBytes(precise: true);
+            await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);
+            least = Math.Min(least, GC.GetTotalAllocatedBytes(precise: true) - before);
+        }
+
+        least.ShouldBeLessThan(LargeLength);
+        node.GetGroup(Replicated).Statistics.Replicas.Replicated.ShouldBe(1 + Times);
+        replicaNode.GetGroup(Replicated).Statistics.Store.Entries.ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100_000)]
+    public async Task Get_WhileOthersReadNothing_ReclaimsTheirBudget(int read)
+    {
+        const int Slow = 40;   // 32 of them fit into the budget
+        using var transport = new PeerTransport(
+            new PeeringOptions { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
+        (PinyonNode ownerNode, Member owner) = await StartAsync("b");
+        PinyonNode node = Start("a", transport, A, owner);
+        CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];
+        CacheGroup owned = ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup);
+        await owned.SetAsync(keys[0], new CacheValue(new byte[LargeLength]), Token);
+        await owned.SetAsync(keys[1], new CacheValue(new byte[100_000]), Token);
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        Task[] slow = [.. Enumerable.Range(0, Slow).Select(async _ =>
+        {
+            CacheEntry? entry = await group.OpenAsync(keys[0], Token);
+            await entry.ShouldNotBeNull().Stream.ShouldNotBeNull().ReadExactlyAsync(new byte[read], Token);
+        })];
+        await Task.WhenAll(slow.Take(1));
+
+        (await group.GetAsync(keys[1], Token)).ShouldNotBeNull().Length.ShouldBe(100_000);
+
+        await Task.WhenAll(slow);
+        transport.Budgets.RepliesReceived.Statistics.Waited.ShouldBeGreaterThan(0);
+    }
+
+    private static IEnumerable<CacheKey> Keys() => Enumerable.Range(0, 10_000).Select(i => new CacheKey($"key-{i}"));
+
+    private async Task<(PinyonNode Node, Member Member)> StartAsync(string name, params Member[] others)
+    {
+        PinyonNode node = Start(name, [new Member(name, "127.0.0.1:1"), .. others]);
+        GrpcHost host = await GrpcHost.StartAsync(node.Handler);
+        _started.Add(host);
+        return (node, new Member(name, $"127.0.0.1:{host.Address.Port}"));
+    }
+
+    private PinyonNode Start(string name, params Member[] members) => Start(name, _transport, members);
+
+    private PinyonNode Start(string name, PeerTransport transport, params Member[] members)
+    {
+        var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = name,
+            Membership = new StaticMembership(members),
+            Transport = transport,
+            MemoryBytes = 128 << 20,
+            RequestTimeout = TimeSpan.FromSeconds(20),
+            Groups =
+            [
+                new GroupOptions { Name = PinyonNodeOptions.DefaultGroup },
+                new GroupOptions { Name = Replicated, ReplicaCount = 1 },
+            ],
+        });
+        _started.Add(node);
+        return node;
+    }
+}

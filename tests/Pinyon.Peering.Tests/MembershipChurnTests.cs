@@ -1,0 +1,150 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using Pinyon.Peering.Tests.Hosting;
+
+namespace Pinyon.Peering.Tests;
+
+/// <summary>Checks that a member that repeatedly joins and leaves over real connections leaks nothing.</summary>
+/// <remarks>Runs alone, because it measures the whole process and forces garbage collections.</remarks>
+[Collection(Alone)]
+[CollectionDefinition(Alone, DisableParallelization = true)]
+public sealed class MembershipChurnTests : IAsyncLifetime
+{
+    private const string Alone = "members come and go";
+
+    /// <summary>
+    /// The number of joins, each with a peer connection, its thread and an HTTP/2 connection. <c>ViewPublisherTests</c>
+    /// runs a thousand in virtual time.
+    /// </summary>
+    private const int Rounds = 200;
+
+    private const int TooLargeForAPeerConnection = 200_000;
+
+    /// <summary>The allowed memory growth. Leaking the views of all rounds would cost 50 MB.</summary>
+    private const long MaxMemoryGrowth = 20 << 20;
+
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
+    private static readonly Member A = new("a", "127.0.0.1:1");
+
+    private readonly MutableMembership _list = new([A]);
+    private readonly PeerTransport _transport = new(new PeeringOptions());
+    private readonly PeerTransport _joinersTransport = new(new PeeringOptions());
+    private GrpcHost _host = null!;
+    private PinyonNode _node = null!;
+    private PinyonNode _joiner = null!;
+    private Member _b = null!;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        _joiner = Start("b", new StaticMembership([A, new Member("b", "127.0.0.1:1")]), _joinersTransport);
+        _host = await GrpcHost.StartAsync(_joiner.Handler);
+        _b = new Member("b", $"127.0.0.1:{_host.Address.Port}");
+        _node = Start("a", _list, _transport);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _transport.Dispose();
+        await _host.DisposeAsync();
+        await _joiner.DisposeAsync();
+        _joinersTransport.Dispose();
+    }
+
+    [Fact]
+    public async Task Member_ThatJoinsAndLeavesHundredsOfTimes_LeavesNeitherMemoryNorThreadsNorSockets()
+    {
+        for (int round = 0; round < 10; round++) await JoinAndLeaveAsync(round);
+        await ClosedAsync();
+        (int threads, int sockets) = (Threads(), Sockets());
+        long memory = Memory();
+        List<WeakReference> links = [];
+
+        for (int round = 0; round < Rounds; round++) links.Add(await JoinAndLeaveAsync(round));
+        await ClosedAsync();
+
+        _transport.PeerCount.ShouldBeLessThanOrEqualTo(1);
+        _node.Views.ReadLeases.Count.ShouldBeLessThanOrEqualTo(1, "the last one, until the next member joins");
+        await EventuallyAsync(() => Threads() <= threads + 10, () => $"{threads} threads became {Threads()}");
+        await EventuallyAsync(() => Sockets() <= sockets + 4, () => $"{sockets} sockets became {Sockets()}");
+        await EventuallyAsync(() => Alive(links) <= 3, () => $"{Alive(links)} of {Rounds} links are in memory");
+        await EventuallyAsync(() => Memory() <= memory + MaxMemoryGrowth, () => $"{memory} bytes became {Memory()}");
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private async Task<WeakReference> JoinAndLeaveAsync(int round)
+    {
+        await SetAsync(A, _b);
+        CacheGroup group = _node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        CacheKey key = Enumerable.Range(0, 1000)
+            .Select(i => new CacheKey($"key-{round}-{i}"))
+            .First(key => _node.GetOwner(key).Name == "b");
+        await group.SetAsync(key, new CacheValue(new byte[TooLargeForAPeerConnection]), Token);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(TooLargeForAPeerConnection);
+        await group.SetAsync(key, new CacheValue(new byte[10]), Token);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(10);
+        WeakReference link = LinkToB();
+        await SetAsync(A);
+        return link;
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private WeakReference LinkToB() => new(_node.View.FindLink("b").ShouldNotBeNull());
+
+    private Task SetAsync(params Member[] members)
+    {
+        _list.Set(members);
+        return _node.Views.RefreshAsync();
+    }
+
+    /// <summary>
+    /// Waits until the retired links are closed. One link stays open, because the member reports that it still has
+    /// slots.
+    /// </summary>
+    private Task ClosedAsync() =>
+        EventuallyAsync(
+            () => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
+
+    private static int Alive(List<WeakReference> links)
+    {
+        GC.Collect();
+        GC.WaitForPendingFinalizers();
+        GC.Collect();
+        return links.Count(link => link.IsAlive);
+    }
+
+    private static long Memory() => GC.GetTotalMemory(forceFullCollection: true);
+
+    private static int Threads()
+    {
+        using var process = Process.GetCurrentProcess();
+        return process.Threads.Count;
+    }
+
+    /// <summary>Counts the open sockets. A descriptor that is closed after the listing has no link target.</summary>
+    private static int Sockets() => Directory.GetFiles("/proc/self/fd")
+        .Select(file => new FileInfo(file).LinkTarget ?? "")
+        .Count(name => name.StartsWith("socket:", StringComparison.Ordinal));
+
+    private static async Task EventuallyAsync(Func<bool> holds, Func<string> fault)
+    {
+        long began = TimeProvider.System.GetTimestamp();
+        while (!holds())
+        {
+            if (TimeProvider.System.GetElapsedTime(began) > WaitTimeout) Assert.Fail(fault());
+            await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System, Token);
+        }
+    }
+
+    private static PinyonNode Start(string name, IMembershipProvider list, PeerTransport transport) => new(
+        new PinyonNodeOptions
+        {
+            Name = name,
+            Membership = list,
+            Transport = transport,
+            MemoryBytes = 64 << 20,
+            RequestTimeout = TimeSpan.FromSeconds(2),
+        });
+}

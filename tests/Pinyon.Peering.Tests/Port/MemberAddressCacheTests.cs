@@ -1,0 +1,20 @@
+using System.Net;
+using Pinyon.Peering.Port;
+
+namespace Pinyon.Peering.Tests.Port;
+
+public sealed class MemberAddressCacheTests
+{
+    [Theory]
+    [InlineData("0.0.0.0:1")]
+    [InlineData("[::]:1")]
+    public void Refresh_WithAnAddressThatNoHostHas_FindsTheOthers(string address)
+    {
+        var known = new MemberAddressCache(
+            () => [new Member("liar", address), new Member("node1", "127.0.0.1:1")], TimeProvider.System);
+
+        known.Refresh();
+
+        known.Contains(new IPEndPoint(IPAddress.Loopback, 50_000)).ShouldBeTrue();
+    }
+}

@@ -1,0 +1,196 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Port;
+using Pinyon.Peering.Tests.Connections;
+using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Peering.Tests.Identity;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Peering.Tests.Port;
+
+/// <summary>Tests the peer port while unauthenticated connections try to use up all of its permits.</summary>
+public sealed class PeerListenerTests
+{
+    private const int UnauthenticatedCount = 1_200;
+
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
+
+    private static HelloMessage Hello => new(PeerHello.Unknown);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(false, "")]
+    [InlineData(false, "p")]
+    [InlineData(false, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
+    [InlineData(true, "")]
+    [InlineData(true, "\x16\x03\x01\x02")]
+    public async Task UnauthenticatedConnections_ThatStayIdle_DoNotLockOutAMember(bool isEncrypted, string said)
+    {
+        PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;
+        PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
+        var time = new ManualTimeProvider(); // the unauthenticated connections never time out
+        await using GrpcHost host = await GrpcHost.StartAsync(
+            new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
+        List<Socket> unauthenticated = [];
+        try
+        {
+            for (int i = 0; i < UnauthenticatedCount; i++) unauthenticated.Add(await ConnectAsync(host, said));
+
+            foreach (int length in new[] { 10, 100_000 }) await SendAsync(host, asker, length);
+        }
+        finally
+        {
+            unauthenticated.ForEach(static outsider => outsider.Dispose());
+        }
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("pinyon lane \x1\0\x1\0\0\0")]
+    [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x4\0\0\0\0\0")]
+    public async Task Connections_BeyondTheLimit_CloseTheOldest(string said)
+    {
+        await using GrpcHost host = await GrpcHost.StartAsync(
+            new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
+        using var first = new RawPeerConnection(await ConnectAsync(host, said));
+        // waits until it holds a permit
+        if (said.Length > 0) await first.Socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Token);
+        List<Socket> others = [];
+        for (int i = 0; i < 3; i++) others.Add(await ConnectAsync(host, said));
+
+        byte[] answer = new byte[1000];
+        while (await ReceiveAsync(first.Socket, answer) > 0)
+        {
+        }
+
+        host.Port.Closed.ShouldBe(1);
+        others.ForEach(static other => other.Dispose());
+    }
+
+    [Fact]
+    public async Task Connection_ForWhichThereIsNoMemory_IsClosedAndTheNextServed()
+    {
+        var time = new FailingTime();
+        await using GrpcHost host = await GrpcHost.StartAsync(
+            new RecordingPeerHandler(), new PeeringOptions { TimeProvider = time });
+        byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
+
+        time.FailsNext = true;
+        using RawPeerConnection first = await RawPeerConnection.ConnectAsync(host.Address);
+        await first.SendAsync(hello);
+        await first.WaitForCloseAsync();
+        using RawPeerConnection second = await RawPeerConnection.ConnectAsync(host.Address);
+        await second.SendAsync(hello);
+
+        (await second.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
+        host.Warnings.Single().ShouldContain("There is no memory for a timer");
+    }
+
+    [Fact]
+    public async Task Connection_OfAMember_GetsTheThreadOfAnUnauthenticatedConnection()
+    {
+        const int Threads = 3;
+        var threads = new SemaphoreSlim(Threads);   // not disposed: the threads end after the test
+        bool wasRefused = false;
+        void StartThread(Action run, Action<Exception> fail)
+        {
+            // The second attempt waits: on a busy machine, an evicted connection's thread may exit later than the
+            // listener expects.
+            wasRefused = !threads.Wait(wasRefused ? LongTimeout : TimeSpan.Zero);
+            if (wasRefused) throw new IOException("There is no other thread.");
+            ConnectionThread.Start(
+                () =>
+                {
+                    run();
+                    threads.Release();
+                },
+                fault =>
+                {
+                    fail(fault);
+                    threads.Release();
+                });
+        }
+
+        using var deferredReplies = new DeferredReplyStore(TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
+        int memberPort = 0;
+        await using var peerListener = new PeerListener(
+            new IPEndPoint(IPAddress.Loopback, 0),
+            port,
+            new PeeringOptions(),
+            isMember: from => ((IPEndPoint)from!).Port == Volatile.Read(ref memberPort))
+        {
+            StartThread = StartThread,
+        };
+        var address = new Uri($"http://{peerListener.EndPoint}");
+        List<RawPeerConnection> unauthenticated = [];
+        for (int i = 0; i < Threads; i++) unauthenticated.Add(await RawPeerConnection.ConnectAsync(address, Hello));
+        foreach (RawPeerConnection outsider in unauthenticated) await outsider.ReadHelloAsync();
+
+        using RawPeerConnection member = await RawPeerConnection.ConnectAsync(address);
+        Volatile.Write(ref memberPort, ((IPEndPoint)member.Socket.LocalEndPoint!).Port);
+        await member.SendAsync(Hello.ToBytes());
+
+        (await member.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
+        unauthenticated.ForEach(static outsider => outsider.Dispose());
+    }
+
+    private static async Task<Socket> ConnectAsync(GrpcHost host, string said)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, host.Address.Port, Token);
+        if (said.Length > 0) await socket.SendAsync(said.Select(letter => (byte)letter).ToArray(), Token);
+        return socket;
+    }
+
+    /// <summary>Returns the number of bytes received, or 0 if the connection was closed or reset.</summary>
+    private static async Task<int> ReceiveAsync(Socket socket, byte[] bytes)
+    {
+        try
+        {
+            return await socket.ReceiveAsync(bytes, Token);
+        }
+        catch (SocketException)
+        {
+            return 0;
+        }
+    }
+
+    private static async Task SendAsync(GrpcHost host, PeerIdentity? identity, int length)
+    {
+        // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
+        using var transport = new PeerTransport(
+            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
+        using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
+        PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
+            .AsTask().WaitAsync(LongTimeout, Token);
+        reply.Results.Single().Status.ShouldBe(PeerStatus.Found);
+    }
+
+    /// <summary>
+    /// Throws an out-of-memory error once when a timer is created. Starting a connection's thread can fail in the same
+    /// way.
+    /// </summary>
+    private sealed class FailingTime : TimeProvider
+    {
+        private volatile bool _failsNext;
+
+        public bool FailsNext
+        {
+            set => _failsNext = value;
+        }
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (!_failsNext) return base.CreateTimer(callback, state, dueTime, period);
+            _failsNext = false;
+            throw new IOException("There is no memory for a timer.");
+        }
+    }
+}

@@ -1,0 +1,25 @@
+using Pinyon.Peering.Port;
+
+namespace Pinyon.Peering.Tests.Port;
+
+public sealed class PeerPortLimiterTests
+{
+    // Uppercase letters are members. Of 24 permits, unauthenticated connections get 3.
+    [Theory]
+    [InlineData(3, "a", "", "a")]
+    [InlineData(3, "ab", "a", "b")]
+    [InlineData(3, "ABC", "", "ABC")]
+    [InlineData(3, "ABCD", "A", "BCD")]
+    [InlineData(3, "aBCD", "a", "BCD")]
+    [InlineData(3, "ABCd", "d", "ABC")]
+    [InlineData(24, "abc", "", "abc")]
+    [InlineData(24, "AbCdEfgHi", "bd", "ACEfgHi")]
+    public void Admit_BeyondTheLimit_ClosesTheOldestUnauthenticatedConnectionFirst(int most, string come, string leave, string stay)
+    {
+        var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]));
+
+        string left = string.Concat(come.Select(name => places.Admit(name.ToString())));
+
+        (left, string.Concat(places.ToArray())).ShouldBe((leave, stay));
+    }
+}

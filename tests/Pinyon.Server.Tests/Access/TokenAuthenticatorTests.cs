@@ -1,0 +1,88 @@
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Server.Access;
+
+namespace Pinyon.Server.Tests.Access;
+
+public sealed class TokenAuthenticatorTests : IDisposable
+{
+    private readonly FakeTimeProvider _time = new();
+    private readonly LogLines _log = new();
+    private readonly string _file = Path.GetTempFileName();
+    private readonly (string Token, string Line) _one = TokenList.Generate("one", "read");
+    private readonly (string Token, string Line) _other = TokenList.Generate("other", "admin");
+
+    public void Dispose() => File.Delete(_file);
+
+    [Theory]
+    [InlineData("Bearer {0}", true)]
+    [InlineData("bearer  {0} ", true)]
+    [InlineData("Basic {0}", false)]
+    [InlineData("Bearer{0}", false)]
+    [InlineData("{0}", false)]
+    [InlineData("Bearer ", false)]
+    public void GetPermissions_Header_AreThoseOfItsBearerToken(string header, bool isKnown)
+    {
+        using TokenAuthenticator access = Open(_one.Line);
+
+        access.GetPermissions(string.Format(null, header, _one.Token))
+            .ShouldBe(isKnown ? ClientPermissions.Read : null);
+        access.GetPermissions(default).ShouldBeNull();
+        access.GetPermissions(new([$"Bearer {_one.Token}", $"Bearer {_one.Token}"])).ShouldBeNull();
+    }
+
+    [Fact]
+    public void GetPermissions_WithoutAFile_AreAll()
+    {
+        using var access = new TokenAuthenticator(null, _log, _time);
+
+        access.GetPermissions(default).ShouldBe(ClientPermissions.All);
+    }
+
+    [Fact]
+    public void File_ThatChanges_TakesEffectWhileTheNodeRuns()
+    {
+        using TokenAuthenticator access = Open(_one.Line);
+
+        Write(_other.Line);
+
+        access.GetPermissions($"Bearer {_one.Token}").ShouldBeNull();
+        access.GetPermissions($"Bearer {_other.Token}").ShouldBe(ClientPermissions.Admin);
+        _log.Lines.ShouldBe([$"Information: Reloaded the changed credential files {_file}."]);
+    }
+
+    [Fact]
+    public void File_ThatIsEmptied_LeavesNoPermissions()
+    {
+        using TokenAuthenticator access = Open(_one.Line);
+
+        Write("");
+
+        access.GetPermissions($"Bearer {_one.Token}").ShouldBeNull();
+    }
+
+    [Fact]
+    public void File_ThatCannotBeUsed_ChangesNothingAndIsLoggedOnceWithoutItsContent()
+    {
+        using TokenAuthenticator access = Open(_one.Line);
+
+        Write($"{_other.Token} is the token\n");
+
+        access.GetPermissions($"Bearer {_one.Token}").ShouldBe(ClientPermissions.Read);
+        _log.Lines.ShouldHaveSingleItem().ShouldStartWith(
+            "Warning: A changed credential file cannot be used; the previous credentials stay in effect until it is "
+            + $"fixed. {_file}: line 1 is not NAME ");
+        _log.Lines[0].ShouldNotContain(_other.Token);
+    }
+
+    private TokenAuthenticator Open(string content)
+    {
+        File.WriteAllText(_file, content);
+        return new TokenAuthenticator(_file, _log, _time);
+    }
+
+    private void Write(string content)
+    {
+        File.WriteAllText(_file, content);
+        for (int i = 0; i < 4; i++) _time.Advance(TimeSpan.FromSeconds(1));
+    }
+}

@@ -1,0 +1,152 @@
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Tests.Http.Limits;
+
+public sealed class RequestBodyReaderTests
+{
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, true)]
+    [InlineData(4096, false)]
+    [InlineData(100_000, true)]
+    [InlineData(100_000, false)]
+    public async Task Read_AWholeBody_IsEveryByteOfIt(int length, bool announced)
+    {
+        var bodies = new RequestBodyReader(100_000, 1_000_000, TimeProvider.System);
+        byte[] sent = [.. Enumerable.Range(0, length).Select(i => (byte)(i * 7))];
+
+        using (RequestBody body = await bodies.ReadAsync(Request(sent, announced)))
+        {
+            body.Bytes.ToArray().ShouldBe(sent);
+            bodies.ReservedBytes.ShouldBeInRange(length, Math.Max(4096, 2 * length));
+        }
+
+        bodies.ReservedBytes.ShouldBe(0);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Read_BeyondTheLimit_IsRefusedAndHoldsNothing(bool announced)
+    {
+        var bodies = new RequestBodyReader(10_000, 1_000_000, TimeProvider.System);
+
+        BadHttpRequestException error = await Should.ThrowAsync<BadHttpRequestException>(async () =>
+            await bodies.ReadAsync(Request(new byte[10_001], announced)));
+
+        error.StatusCode.ShouldBe(StatusCodes.Status413PayloadTooLarge);
+        bodies.ReservedBytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed()
+    {
+        var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
+        RequestBody first = await bodies.ReadAsync(Request(new byte[40_000], true));
+
+        BadHttpRequestException error = await Should.ThrowAsync<BadHttpRequestException>(async () =>
+            await bodies.ReadAsync(Request(new byte[40_000], true)));
+        error.StatusCode.ShouldBe(StatusCodes.Status503ServiceUnavailable);
+
+        first.Dispose();
+        using RequestBody second = await bodies.ReadAsync(Request(new byte[40_000], true));
+        second.Bytes.Length.ShouldBe(40_000);
+    }
+
+    [Fact]
+    public async Task Read_OfASmallBodyWhileLargeOnesHoldTheWholeBudget_IsServed()
+    {
+        var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
+        using RequestBody large = await bodies.ReadAsync(Request(new byte[40_000], true));
+
+        using RequestBody first = await bodies.ReadAsync(Request(new byte[10_000], true));
+        using RequestBody second = await bodies.ReadAsync(Request(new byte[16_000], false));
+
+        second.Bytes.Length.ShouldBe(16_000);
+        bodies.ReservedBytes.ShouldBeGreaterThan(50_000);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Read_OfABodyThatComesTooSlowly_TimesOutByWhatHasCome(bool announced)
+    {
+        const int Megabyte = 1 << 20;
+        var time = new FakeTimeProvider();
+        var bodies = new RequestBodyReader(8 * Megabyte, 16 * Megabyte, time);
+        HttpContext context = Request(new byte[8 * Megabyte], announced);
+        var sent = new Pipe();
+        context.Request.Body = sent.Reader.AsStream();
+        Task<RequestBody> reading = bodies.ReadAsync(context).AsTask();
+
+        time.Advance(TimeSpan.FromSeconds(9));
+        await sent.Writer.WriteAsync(new byte[3 * Megabyte], TestContext.Current.CancellationToken);
+        time.Advance(TimeSpan.FromSeconds(3.9));
+        reading.IsCompleted.ShouldBeFalse();
+        time.Advance(TimeSpan.FromSeconds(0.2));
+
+        (await Should.ThrowAsync<BadHttpRequestException>(reading)).StatusCode.ShouldBe(408);
+        bodies.ReservedBytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task TimeLimit_ThatIsReachedAsTheRequestEnds_DoesNotThrowOnTheTimersThread()
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        var time = new LateTimers();
+        var bodies = new RequestBodyReader(100, 100, time);
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using WebApplication app = builder.Build();
+        app.Run(async context => (await bodies.ReadAsync(context)).Dispose());
+        await app.StartAsync(token);
+        using var client = new TcpClient("127.0.0.1", new Uri(app.Urls.Single()).Port);
+        NetworkStream stream = client.GetStream();
+        stream.Write("POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\n"u8);
+        Action fire = await time.First.Task.WaitAsync(token);
+
+        stream.Write("x"u8);
+        await stream.CopyToAsync(Stream.Null, token);
+
+        Should.NotThrow(fire);
+    }
+
+    [Fact]
+    public async Task Read_ToTheEnd_MarksTheConnectionAsServing()
+    {
+        var queue = new ClientConnectionLimiter(1);
+        HttpContext context = Request(new byte[10], announced: true);
+        context.Features.Set(queue.TryAcquire(() => { }));
+
+        using RequestBody body = await new RequestBodyReader(100, 100, TimeProvider.System).ReadAsync(context);
+
+        queue.TryAcquire(() => { }).ShouldBeNull();
+    }
+
+    private static DefaultHttpContext Request(byte[] body, bool announced)
+    {
+        var context = new DefaultHttpContext();
+        context.Request.Body = new MemoryStream(body);
+        context.Request.ContentLength = announced ? body.Length : null;
+        return context;
+    }
+
+    /// <summary>Lets a test run a callback after its timer was disposed, as the thread pool may.</summary>
+    private sealed class LateTimers : FakeTimeProvider
+    {
+        public TaskCompletionSource<Action> First { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            First.TrySetResult(() => callback(state));
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
+    }
+}

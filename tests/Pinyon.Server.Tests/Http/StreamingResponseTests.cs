@@ -1,0 +1,121 @@
+using System.IO.Pipelines;
+using System.Text;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Pinyon.Server.Http.Responses;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Server.Tests.Http;
+
+public sealed class StreamingResponseTests
+{
+    private readonly ManualTimeProvider _time = new();
+
+    [Theory]
+    [InlineData("é")]
+    [InlineData("a\"\\\n")]
+    [InlineData("€🌲x")]
+    public async Task Text_ThatIsCutAnywhere_ArrivesWhole(string part)
+    {
+        for (int shift = 0; shift < 4; shift++)
+        {
+            string text = new string('x', shift) + string.Concat(Enumerable.Repeat(part, 300_000 / part.Length));
+
+            byte[] body = await SendAsync(Encoding.UTF8.GetBytes(text), isText: true);
+
+            JsonSerializer.Deserialize<string>(body).ShouldBe(text);
+        }
+    }
+
+    [Fact]
+    public async Task Text_WithBytesThatAreNoText_ArrivesWithReplacements()
+    {
+        byte[] value = [.. Enumerable.Repeat((byte)'x', (64 << 10) - 1), 0xE2, (byte)'y', 0xFF, .. new byte[70_000]];
+
+        string text = JsonSerializer.Deserialize<string>(await SendAsync(value, isText: true))!;
+
+        text.ShouldBe(Encoding.UTF8.GetString(value));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Bytes_OfAStreamOrInMemory_AreAnnouncedAndArrive(bool inMemory)
+    {
+        byte[] value = new byte[200_001];
+        new Random(7).NextBytes(value);
+        var context = new DefaultHttpContext();
+
+        byte[] body = await SendAsync(value, isText: false, context, inMemory);
+
+        context.Response.ContentLength.ShouldBe(value.Length + 2);
+        body[1..^1].ShouldBe(value);
+    }
+
+    [Fact]
+    public async Task Client_ThatReadsSlowly_LosesItsConnection()
+    {
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 0));
+        var context = new DefaultHttpContext();
+        var aborted = new Aborted();
+        context.Features.Set<IHttpRequestLifetimeFeature>(aborted);
+        context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
+        Task sending = new StreamingResponse(_time).SendAsync(
+            context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, escapeAsJson: false);
+        sending.IsCompleted.ShouldBeFalse();
+
+        _time.Advance(TimeSpan.FromSeconds(20));
+
+        await sending;
+        aborted.IsAborted.ShouldBeTrue();
+    }
+
+    private async Task<byte[]> SendAsync(
+        byte[] value, bool isText, DefaultHttpContext? context = null, bool inMemory = false)
+    {
+        var body = new MemoryStream();
+        context ??= new DefaultHttpContext();
+        context.Response.Body = body;
+        CacheEntry entry = inMemory
+            ? new CacheEntry(value, 0, 1, null)
+            : new CacheEntry(default, 0, 1, null) { Stream = new PartialReadStream(value) };
+        await new StreamingResponse(_time).SendAsync(context, entry, "\""u8.ToArray(), "\""u8.ToArray(), isText);
+        return body.ToArray();
+    }
+
+    /// <summary>A stream that returns fewer bytes than requested.</summary>
+    private sealed class PartialReadStream(byte[] value) : MemoryStream(value)
+    {
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+            base.ReadAsync(buffer[..Math.Min(buffer.Length, 50_021)], cancellationToken);
+    }
+
+    private sealed class Aborted : IHttpRequestLifetimeFeature
+    {
+        public bool IsAborted { get; private set; }
+
+        public CancellationToken RequestAborted { get; set; }
+
+        public void Abort() => IsAborted = true;
+    }
+
+    private sealed class PipeBody(PipeWriter writer) : IHttpResponseBodyFeature
+    {
+        public Stream Stream => writer.AsStream();
+
+        public PipeWriter Writer => writer;
+
+        public Task CompleteAsync() => Task.CompletedTask;
+
+        public void DisableBuffering()
+        {
+        }
+
+        public Task SendFileAsync(
+            string path, long offset, long? count, CancellationToken cancellationToken = default) =>
+            Task.CompletedTask;
+
+        public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
+    }
+}

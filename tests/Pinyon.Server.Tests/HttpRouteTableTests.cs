@@ -1,0 +1,55 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Server.Http;
+using Pinyon.Server.Tests.Configuration;
+
+namespace Pinyon.Server.Tests;
+
+public sealed class HttpRouteTableTests
+{
+    [Fact]
+    public async Task Paths_OnTheirPage_AreThoseOfTheTable()
+    {
+        string rows = string.Concat((await RoutesAsync()).SkipLast(1).Select(route =>
+            $"| `/{route.Path}{(route.Path.EndsWith('/') ? "…" : "")}` | {route.GetRequiredPermission(isRead: true)} "
+                + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
+
+        GeneratedPage.ShouldBeCurrent("protocols/http.md", page =>
+            $"{page.Split("-->")[0]}-->\n\n| Path | Permission for GET and HEAD | Permission for other methods |\n"
+                + "|---|---|---|\n"
+                + $"{rows}\n<!-- End{page.Split("<!-- End")[1]}");
+    }
+
+    [Fact]
+    public async Task Paths_OfTheNode_HideNoOtherAndAreKeysUnderSdcs()
+    {
+        HttpRoute[] routes = await RoutesAsync();
+
+        foreach (HttpRoute route in routes)
+        {
+            routes.First(each => each.Matches(route.Path)).ShouldBeSameAs(route);
+            routes.First(each => each.Matches($"sdcs/{route.Path}")).Path.ShouldBe("sdcs/");
+        }
+    }
+
+    [Fact]
+    public async Task BasePath_ThatOverlapsWithAnother_IsRefused()
+    {
+        using var scene = new TestMachine();
+        foreach (HttpRoute route in (await RoutesAsync()).Where(route => route.Path.Contains('/')))
+        {
+            string flag = route.Path == "cache/" ? "--geecache-path" : "--basepath";
+            scene.ErrorsOf(flag, route.Path.Split('/')[0]).ShouldHaveSingleItem().ShouldContain(" overlaps with ");
+        }
+
+        scene.ErrorsOf("--geecache-path", "/a/b", "--basepath", "/a")
+            .ShouldBe(["--basepath /a/ overlaps with /a/b/; choose another path."]);
+    }
+
+    private static async Task<HttpRoute[]> RoutesAsync()
+    {
+        using var scene = new TestMachine();
+        await using WebApplication app = ServerHost.Build(scene.OptionsOf("--memory", "16MB"));
+        return app.Services.GetRequiredService<HttpRouteTable>().Routes;
+    }
+}

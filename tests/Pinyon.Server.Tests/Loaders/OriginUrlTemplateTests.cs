@@ -1,0 +1,49 @@
+using Pinyon.Server.Loaders;
+
+namespace Pinyon.Server.Tests.Loaders;
+
+public sealed class OriginUrlTemplateTests
+{
+    [Theory]
+    [InlineData("a b", "http://h:1/x/a%20b.json")]
+    [InlineData("a/b?c#d", "http://h:1/x/a%2Fb%3Fc%23d.json")]
+    [InlineData("%2F", "http://h:1/x/%252F.json")]
+    [InlineData("é", "http://h:1/x/%C3%A9.json")]
+    [InlineData("../y", "http://h:1/x/..%2Fy.json")]
+    public void GetUrl_AnyKey_StaysOnePartOfThePath(string key, string address) =>
+        OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
+
+    [Theory]
+    [InlineData("{key}", ".")]
+    [InlineData("{key}", "..")]
+    [InlineData("{key}/y", "..")]
+    [InlineData("{key}?y", ".")]
+    [InlineData(".{key}", ".")]
+    [InlineData("{key}%2e", ".")]
+    public void GetUrl_KeyThatTraversesThePath_IsNull(string template, string key) =>
+        OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key).ShouldBeNull();
+
+    [Theory]
+    [InlineData("{key}", "...")]
+    [InlineData("y?id={key}", ".")]
+    [InlineData("y?id=/{key}", "..")]
+    [InlineData("user-{key}.json", "..")]
+    [InlineData("{key}.json", ".")]
+    [InlineData(".{key}", "..")]
+    public void GetUrl_DotsThatDoNotTraverseThePath_AreAKey(string template, string key) =>
+        OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key)!.OriginalString
+            .ShouldBe($"http://h/x/{template.Replace("{key}", key, StringComparison.Ordinal)}");
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("{key}")]
+    [InlineData("http://h/x")]
+    [InlineData("http://{key}/x")]
+    [InlineData("http://h{key}")]
+    [InlineData("http://h?{key}")]
+    [InlineData("http://h/{key}/{key}")]
+    [InlineData("http://user:word@h/{key}")]
+    [InlineData("http://h/#{key}")]
+    [InlineData("file:///etc/{key}")]
+    public void TryParse_NoOrigin_IsRefused(string text) => OriginUrlTemplate.TryParse(text).ShouldBeNull();
+}

@@ -1,0 +1,86 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Server.Logging;
+
+namespace Pinyon.Server.Tests;
+
+public sealed class RateLimitedLoggerProviderTests : IDisposable
+{
+    private readonly FakeTimeProvider _time = new();
+    private readonly Lines _lines = new();
+
+    public void Dispose() => _lines.Dispose();
+
+    [Fact]
+    public void Flood_OfOneKind_IsALineAMinuteWithACount()
+    {
+        using var log = new RateLimitedLoggerProvider(_lines, _time);
+        ILogger logger = log.CreateLogger("Microsoft.AspNetCore.Server.Kestrel.Http2");
+
+        for (int i = 1; i <= 29; i++) Write(logger, LogLevel.Critical, i);
+        _lines.Texts.ShouldBe(["Critical: flood 1"]);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        _lines.Texts.ShouldBe(
+        [
+            "Critical: flood 1",
+            "Critical: Suppressed 28 similar messages in the last minute. The last one: flood 29",
+        ]);
+
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Write(logger, LogLevel.Critical, 30);
+        _lines.Texts.Count.ShouldBe(3);
+    }
+
+    [Fact]
+    public void Lines_OfOtherKinds_AreWrittenAsTheyAre()
+    {
+        using var log = new RateLimitedLoggerProvider(_lines, _time);
+        ILogger provider = log.CreateLogger("Pinyon.Peering.PeerServer");
+
+        for (int i = 0; i < 3; i++) Write(provider, LogLevel.Information, i);
+        for (int i = 0; i < 3; i++) Write(log.CreateLogger("Pinyon.PinyonNode"), LogLevel.Warning, i);
+        Write(provider, LogLevel.Warning, 1, id: 1);
+        Write(provider, LogLevel.Warning, 2, id: 2);
+
+        _lines.Texts.Count.ShouldBe(8);
+    }
+
+    [Fact]
+    public void Dispose_BeforeTheMinuteIsOver_LogsTheCount()
+    {
+        var log = new RateLimitedLoggerProvider(_lines, _time);
+        ILogger logger = log.CreateLogger("Microsoft.AspNetCore");
+        Write(logger, LogLevel.Warning, 1);
+        Write(logger, LogLevel.Warning, 2);
+
+        log.Dispose();
+
+        _lines.Texts[^1].ShouldBe("Warning: Suppressed 1 similar messages in the last minute. The last one: flood 2");
+    }
+
+    private static void Write(ILogger logger, LogLevel level, int number, int id = 7) =>
+        logger.Log(level, new EventId(id), number, exception: null, (state, _) => $"flood {state}");
+
+    private sealed class Lines : ILoggerProvider, ILogger
+    {
+        public List<string> Texts { get; } = [];
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter) => Texts.Add($"{logLevel}: {formatter(state, exception)}");
+
+        public void Dispose()
+        {
+        }
+    }
+}

@@ -1,0 +1,24 @@
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>
+/// Checks the read-your-writes guarantee with the near cache. Every key is hot, so nodes serve each other's keys from
+/// their near caches.
+/// </summary>
+public sealed class NearCacheSimulationTests(ITestOutputHelper output)
+{
+    public static TheoryData<string> ScenarioNames => [.. Scenarios.All.Select(scenario => scenario.Name)];
+
+    [Theory]
+    [MemberData(nameof(ScenarioNames))]
+    public void HotKeys_ReadFromTheNearCache_AreLinearizable(string name)
+    {
+        var nearCache = new NearCacheTotals();
+        Scenario scenario = ScenarioKinds.NearCaching(Scenarios.Named(name)) with { Ended = nearCache.Add };
+
+        int operations = Seeds.All.Sum(seed => Simulation.Run(scenario, seed).Count);
+
+        output.WriteLine($"{Seeds.All.Count()} seeds, {operations} operations: {nearCache}");
+        nearCache.Hits.ShouldBeGreaterThan(0);
+        nearCache.Invalidated.ShouldBeGreaterThan(0);
+    }
+}

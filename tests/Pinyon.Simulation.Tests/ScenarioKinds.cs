@@ -1,0 +1,219 @@
+using Pinyon.TestKit.Histories;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>Adds features to a scenario, beyond plain reads and writes and independent of its faults.</summary>
+internal static class ScenarioKinds
+{
+    /// <summary>
+    /// The max duration of a request. The timeout is three seconds, but a write may also wait for a read lease and for
+    /// replicas, or be frozen.
+    /// </summary>
+    private static readonly TimeSpan MaxRequestDuration = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromSeconds(20);
+
+    /// <summary>Makes every key hot, so that nodes serve each other's keys from their near caches.</summary>
+    public static Scenario NearCaching(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
+    {
+        Operations = 2 * scenario.Operations,
+        MoreGets = 0.75,
+    };
+
+    /// <summary>Adds one replica of every entry, and the near cache.</summary>
+    public static Scenario Replicas(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 1);
+
+    /// <summary>Adds atomic updates, replicas and the near cache.</summary>
+    public static Scenario Updating(Scenario scenario, Updates updates)
+    {
+        // Use no large values: they are padded with spaces, which updates cannot parse. Lose no members either: a
+        // member that resumes would update its own entry, without the writes that its fallback accepted.
+        Scenario updating = Replicas(scenario) with
+        {
+            Updates = updates,
+            MoreGets = 0.2,
+            LargeValueShare = 0,
+            MaxFaultDuration = TimeSpan.FromSeconds(0.5),
+        };
+        return updates is not Updates.Expiring ? updating : updating with
+        {
+            Consistency = Consistency.LossyRegister,
+            HasOneVersion = false,   // an expire gives a value another version
+            Rule = (key, operations) => ExpiryRule.Broken(operations, scenario.MaxMessageDelay)
+                .ShouldBeEmpty($"{key}:\n{TimeDiagram.Draw(operations)}"),
+        };
+    }
+
+    /// <summary>Adds loaders and the near cache.</summary>
+    public static Scenario Loading(Scenario scenario, Origin origin) =>
+        Group(scenario, hotReads: 0, replicas: 0) with
+        {
+            Origin = origin,
+            MoreGets = 0.3,
+            Consistency = Consistency.LossyRegister,
+        };
+
+    /// <summary>Makes clients use HybridCache, with L1 and load leases.</summary>
+    /// <remarks>
+    /// A loaded value may not be stored, because another load won or the owner was lost, but it is still returned to
+    /// its own callers. The history is then not linearizable, but must never be stale.
+    /// </remarks>
+    public static Scenario Hybrid(Scenario scenario, Origin origin) => scenario with
+    {
+        Factories = origin,
+        MoreGets = 0.7,
+        Consistency = Consistency.LossyNeverStale,
+        Rule = (_, _) => { },   // callers wait as long as factories take
+    };
+
+    /// <summary>Makes members leave, return and restart.</summary>
+    public static Scenario Changing(Scenario scenario, int changes, int replicas, double hotReads = 100) =>
+        Group(scenario, hotReads, replicas) with
+        {
+            Nodes = 4,
+            MaxPause = 3 * scenario.MaxPause,
+            Faults = [.. scenario.Faults, Faults.ComeAndGo(changes)],
+            Rule = AnswersInTime,
+            HasOneVersion = replicas == 0,
+        };
+
+    /// <summary>Members find each other by gossip, and are replaced.</summary>
+    public static Scenario Gossiping(Scenario scenario) => Group(scenario, hotReads: 100, replicas: 1) with
+    {
+        Nodes = 4,
+        Gossips = true,
+        MaxPause = 3 * scenario.MaxPause,
+        Faults = [.. scenario.Faults, Faults.ReplaceANodeAsync],
+        Rule = AnswersInTime,
+        HasOneVersion = false,
+    };
+
+    /// <summary>
+    /// Restarts all members in turn, each with a newer protocol version. Although there are no replicas, no entry is
+    /// lost and no request fails.
+    /// </summary>
+    public static Scenario Upgrading(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 0, Faults.UpgradeANodeAsync) with { Nodes = 3, MayFail = false };
+
+    /// <summary>Kills two of the three members that store an entry at once. No request may fail.</summary>
+    public static Scenario Killing(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 2, Faults.KillTwoAsync) with { MayFail = false };
+
+    /// <summary>
+    /// Kills any member while another joins, with one replica. No entry may be lost and no request may fail.
+    /// </summary>
+    public static Scenario KillingDuringJoins(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 1, world => world.Changes.KillDuringJoinAsync()) with
+        {
+            MayFail = false,
+            Keys = 8, // many keys and few writes, so that a lost entry is read before it is overwritten
+            MoreGets = 0.5,
+            MaxPause = 5 * scenario.MaxPause,
+        };
+
+    /// <summary>Freezes a member. No request to another member may fail.</summary>
+    public static Scenario Freezing(Scenario scenario, int replicas) =>
+        GossipingWith(scenario, replicas, Faults.FreezeANodeAsync) with { MayFail = false };
+
+    /// <summary>
+    /// Freezes or kills one member at a time while clients only read, and checks the number of loads against the
+    /// single-load guarantee.
+    /// </summary>
+    public static Scenario LoadingDuringLosses(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 0, Faults.FreezeOrKillAsync) with
+        {
+            Origin = new Origin(),
+            Keys = 30,   // so that some are first read during the loss
+            MoreGets = 1,
+            MaxPause = TimeSpan.FromSeconds(1.2),
+            Consistency = Consistency.LossyNeverStale,
+            Rule = LoadsOnceRule.CheckDuringLosses,
+        };
+
+    /// <summary>Kills the owner of counters. An increment must be applied once or be rejected.</summary>
+    public static Scenario CountingDuringKills(Scenario scenario) =>
+        GossipingWith(Updating(scenario, Updates.Counting), replicas: 1, Faults.KillOneAsync);
+
+    /// <summary>Adds network partitions that may last until each side declares the other dead.</summary>
+    public static Scenario Partitioning(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 1, world => Faults.PartitionAsync(world, MaxPartitionDuration)) with
+        {
+            MaxPause = 12 * scenario.MaxPause,
+        };
+
+    /// <inheritdoc cref="Changing"/>
+    public static Scenario ChangingWithNearCache(Scenario scenario, int changes, int replicas) =>
+        Changing(scenario, changes, replicas, hotReads: 0) with
+        {
+            Operations = 2 * scenario.Operations,
+            MoreGets = 0.75,
+            NearCacheStaleWindow = TimeSpan.FromSeconds(1),
+        };
+
+    /// <inheritdoc cref="Changing"/>
+    public static Scenario ChangingWithLoaders(Scenario scenario, int changes, int replicas) =>
+        Changing(scenario, changes, replicas) with
+        {
+            Origin = new Origin { Throws = 0.05 },
+            MoreGets = 0.3,
+            Consistency = Consistency.LossyRegister,
+        };
+
+    /// <summary>
+    /// Combines each membership change with a fault that loses a member. With many keys and few writes, a lost write is
+    /// detected before the next write replaces it.
+    /// </summary>
+    public static Scenario Storm(Scenario scenario) => scenario with
+    {
+        Faults = [Faults.LoseAMemberAsync, scenario.Faults[^1]], // the last fault is the membership change
+        RestartShare = 0.5,
+        Keys = 12,
+        Clients = 4,
+        Operations = 22,
+        MaxPause = TimeSpan.FromMilliseconds(700),
+        LargeValueShare = 0,
+
+        // A node that starts and reaches no member has only its wall clock for versions (see migration.md).
+        ClockError = scenario.ClockError / 100,
+
+        // A loaded value that is not stored because its slot migrated is still returned to its callers, and a
+        // fallback's earlier load may be read afterwards. The history is then not linearizable, but must never be
+        // stale.
+        Consistency = scenario.Origin is null ? scenario.Consistency : Consistency.LossyNeverStale,
+    };
+
+    /// <summary>Uses gossip with a single fault, in a fast network.</summary>
+    private static Scenario GossipingWith(Scenario scenario, int replicas, Fault fault) =>
+        Group(Gossiping(scenario), hotReads: 100, replicas) with
+        {
+            MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+            LargeValueShare = 0, // a 1 MB node pins only one large value at a time, so other readers may lose their pin
+            Faults = [fault],
+        };
+
+    private static Scenario Group(Scenario scenario, double hotReads, int replicas) => scenario with
+    {
+        Configure = options => options.Groups =
+        [
+            new GroupOptions
+            {
+                Name = PinyonNodeOptions.DefaultGroup,
+                NearCacheMinReadsPerSecond = hotReads,
+                ReplicaCount = replicas,
+            },
+        ],
+    };
+
+    private static void AnswersInTime(string key, IReadOnlyList<Operation> operations)
+    {
+        foreach (Operation operation in operations.Where(each =>
+            each.Kind is not (OperationKind.Change or OperationKind.Load)))
+        {
+            TimeSpan time = operation.End.Time - operation.Start.Time;
+            if (time > MaxRequestDuration)
+            {
+                throw new InvalidOperationException($"'{key}': {operation.Kind} took {time}.");
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+using Pinyon.Cluster;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Cluster;
+
+/// <summary>Tests the read leases of members that join and leave.</summary>
+public sealed class ReadLeaseGrantorTests
+{
+    private readonly ManualTimeProvider _time = new();
+    private readonly NodeContext _node;
+    private readonly ReadLeaseGrantor _grants;
+
+    public ReadLeaseGrantorTests()
+    {
+        _node = Links.NodeAt(_time);
+        _grants = new ReadLeaseGrantor(_node.Clock, _node.Time);
+    }
+
+    [Fact]
+    public void Lease_OfALeaseHolderThatLeft_IsAwaitedAndThenRemoved()
+    {
+        MemberLink left = LinkTo("b");
+        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
+        _ = left.RetireAsync();
+
+        _grants.Add("c");
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBe([left.GrantedLease]);
+        _grants.Count.ShouldBe(2);
+
+        _time.Advance(TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration + 1));
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBeEmpty();
+        _grants.Add("d");
+        _grants.Count.ShouldBe(2, "c and d");
+    }
+
+    [Fact]
+    public void Lease_OfALeaseHolderThatLeft_IsNotGrantedAgain()
+    {
+        MemberLink left = LinkTo("b");
+        _ = left.RetireAsync();
+
+        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
+        left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
+        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now)
+            .ShouldBeEmpty("a write has nobody to wait for");
+    }
+
+    [Fact]
+    public void Mark_OfARemovedLeaseHolder_IsReused()
+    {
+        MemberLink b = LinkTo("b");
+        MemberLink c = LinkTo("c");
+        _ = b.RetireAsync();
+
+        GrantedLease d = _grants.Add("d");
+
+        d.HolderBit.ShouldBe(b.GrantedLease.HolderBit);
+        d.HolderBit.ShouldNotBe(c.GrantedLease.HolderBit);
+    }
+
+    [Fact]
+    public void Renumber_OfAHeldLease_ChangesItsNumberButNotItsExpiration()
+    {
+        GrantedLease lease = LinkTo("b").GrantedLease;
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 7);
+
+        _grants.Renumber();
+
+        ulong number = lease.GetGrantableNumber(_node.Time.Now);
+        number.ShouldNotBe(7ul);
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(number, "it is renewed under the new one");
+        lease.IsActive(_node.Time.Now).ShouldBeTrue();
+    }
+
+    [Fact]
+    public void Renumber_OfALeaseThatWasNeverGranted_BlocksNoRequest()
+    {
+        GrantedLease lease = LinkTo("b").GrantedLease;
+
+        _grants.Renumber();
+
+        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(9ul);
+    }
+
+    private MemberLink LinkTo(string name)
+    {
+        Member member = TestCluster.MemberNamed(name);
+        return new MemberLink(
+            member, new NoTransport(), _grants.Add(name), new ReadLeaseCounters(), _node, Links.Unobserved);
+    }
+}

@@ -1,0 +1,87 @@
+using System.Diagnostics.Metrics;
+using System.Reflection;
+using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
+
+namespace Pinyon.Tests.Diagnostics;
+
+/// <summary>Writes docs/operations/telemetry.md from a node's instruments and log events.</summary>
+internal static class TelemetryPage
+{
+    private const string Metrics = """
+        # Telemetry reference
+
+        This page lists the metrics, traces and log events of a node. [Monitoring](monitoring.md) shows how to collect
+        them. The page is generated from the code: run `PINYON_APPROVE=1 ./test.sh Pinyon.Tests` to update it.
+
+        ## Metrics
+
+        The meter is named `Pinyon`. Nothing is measured unless a listener is attached. The duration histograms are
+        recorded for each request, so their counts are the request counts. All other instruments report the node's own
+        counters, which are read once per scrape.
+
+        | Tag | Present on | Value |
+        |---|---|---|
+        | `pinyon.node` | every measurement | The node's name. |
+        | `pinyon.group` | measurements of a group | The group's name, or `unknown` if this node has no such group. |
+        | `pinyon.member` | `pinyon.peer.call.duration` | The name of the member that was called. |
+        | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
+        | `pinyon.result` | durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
+        | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
+        | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
+
+        The result is `done` for a successful request that covers several keys, and `answered` for a call between
+        members that received a reply.
+
+        | Instrument | Kind | Unit | Description |
+        |---|---|---|---|
+
+        """;
+
+    private const string Traces = """
+
+        ## Traces
+
+        The activity source is named `Pinyon`. Each cache request is an activity. Each call to another member is a child
+        activity of kind client, and the receiving member continues the trace with an activity of kind server. Calls
+        between nodes carry a `traceparent` only when tracing is enabled on the calling node. `tracestate` is not
+        propagated.
+
+        ```csharp
+        builder.Services.AddPinyon(options => options.Name = "node1");
+        // With OpenTelemetry: metrics.AddMeter("Pinyon"), tracing.AddSource("Pinyon")
+        ```
+
+        ## Events
+
+        A node logs these events in the category `Pinyon.PinyonNode`. The event IDs are stable.
+
+        | ID | Name | Level | Message |
+        |---|---|---|---|
+
+        """;
+
+    public static string Write(IEnumerable<Instrument> instruments) =>
+        Metrics + Lines(instruments.OrderBy(instrument => instrument.Name, StringComparer.Ordinal).Select(RowOf))
+            + Traces + Lines(Events().OrderBy(row => row.Id).Select(row => row.Text));
+
+    private static string RowOf(Instrument instrument) =>
+        $"| `{instrument.Name}` | {KindOf(instrument)} | {instrument.Unit} | {instrument.Description} |";
+
+    private static string KindOf(Instrument instrument) => instrument switch
+    {
+        Histogram<double> => "histogram",
+        ObservableCounter<long> => "counter",
+        ObservableUpDownCounter<long> => "up-down counter",
+        _ => throw new ArgumentException($"{instrument.Name} has an unsupported instrument type.", nameof(instrument)),
+    };
+
+    private static IEnumerable<(int Id, string Text)> Events() =>
+        from method in typeof(NodeLog).GetMethods(BindingFlags.Static | BindingFlags.Public)
+        let message = method.GetCustomAttribute<LoggerMessageAttribute>()
+        where message is not null
+        select (message.EventId,
+            $"| {message.EventId} | {method.Name} | {message.Level} | {message.Message} |");
+
+    private static string Lines(IEnumerable<string> rows) => string.Concat(rows.Select(row => row + "\n"));
+}

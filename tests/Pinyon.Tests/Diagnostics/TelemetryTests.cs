@@ -1,0 +1,216 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Diagnostics;
+
+/// <summary>
+/// Tests a node's durations, counters and traces, including traces that follow a request to another node.
+/// </summary>
+public sealed class TelemetryTests
+{
+    private static readonly CacheValue Value = new("v"u8.ToArray());
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Requests_WithAListener_AreMeasuredByOperationAndResult()
+    {
+        await using var cluster = TestCluster.Of("measured");
+        CacheGroup group = cluster["measured"].GetGroup("default");
+        using var measured = new RecordedMeasurements("measured");
+
+        await group.GetAsync("k", Token);
+        await group.SetAsync("k", Value, Token);
+        await group.GetIfPresentAsync("k", Token);
+        await group.TrySetAsync("k", Value, WriteCondition.IfAbsent, Token);
+        await group.GetManyAsync(["k", "l"], Token);
+        await group.SetManyAsync([new("k", Value)], Token);
+        await group.RemoveAsync("k", Token);
+        await group.ClearAsync(Token);
+
+        measured.TagsOf("pinyon.request.duration").ShouldBe(
+            [
+                "group=default operation=get result=not_found",
+                "group=default operation=set result=stored",
+                "group=default operation=get_if_present result=found",
+                "group=default operation=set result=condition_failed",
+                "group=default operation=get_many result=done",
+                "group=default operation=set_many result=done",
+                "group=default operation=delete result=found",
+                "group=default operation=clear result=done",
+            ]);
+    }
+
+    [Fact]
+    public async Task Requests_ToAMemberThatIsDown_AreMeasuredAsFailures()
+    {
+        await using var cluster = TestCluster.Of("failing", "lost");
+        PinyonNode node = cluster["failing"];
+        cluster.Transport.SetLink(TestCluster.MemberNamed("lost"), InProcessLinkState.Refused);
+        using var measured = new RecordedMeasurements("failing");
+        CacheKey key = TestCluster.KeysOf(node, "lost").First();
+
+        await Should.ThrowAsync<CacheException>(
+            async () => await node.GetGroup("default").IncrementAsync(key, 1, cancellationToken: Token));
+
+        measured.TagsOf("pinyon.request.duration").ShouldBe(
+            ["group=default operation=update result=owner_unreachable"]);
+        measured.TagsOf("pinyon.peer.call.duration").ShouldBe(["member=lost operation=update result=unreachable"]);
+        measured.Read("pinyon.links").ShouldBe(new Dictionary<string, double>
+        {
+            ["state=open"] = 0,
+            ["state=down"] = 1,
+            ["state=unused"] = 0,
+        });
+    }
+
+    [Fact]
+    public async Task Counters_WithAListener_MatchTheStatistics()
+    {
+        await using var cluster = TestCluster.Of("counting");
+        CacheGroup group = cluster["counting"].GetGroup("default");
+        await group.SetAsync("k", Value, Token);
+        await group.GetAsync("k", Token);
+        await group.GetAsync("none", Token);
+        using var measured = new RecordedMeasurements("counting");
+
+        measured.Read("pinyon.gets").ShouldBe(new Dictionary<string, double> { ["group=default"] = 2 });
+        measured.Read("pinyon.hits").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
+        measured.Read("pinyon.entries").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
+        measured.Read("pinyon.memory.usage")["group=default"].ShouldBe(group.Statistics.Store.Bytes);
+    }
+
+    [Fact]
+    public async Task Counters_OfADisposedNode_AreRemoved()
+    {
+        using var measured = new RecordedMeasurements("ended");
+        await TestCluster.Of("ended").DisposeAsync();
+
+        measured.Read("pinyon.gets").ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Hop_WithAListener_IsOneTrace()
+    {
+        await using var cluster = TestCluster.Of("asking", "owning");
+        PinyonNode node = cluster["asking"];
+        CacheKey key = TestCluster.KeysOf(node, "owning").First();
+        var ended = new ConcurrentQueue<Activity>();
+        using var listener = Listener(ended.Enqueue);
+        using var caller = new Activity("caller").Start();
+
+        await node.GetGroup("default").GetAsync(key, Token);
+
+        Activity.Current.ShouldBe(caller);
+        Activity[] trace = [.. ended.Where(activity => activity.TraceId == caller.TraceId)];
+        trace.Select(activity => (activity.DisplayName, activity.Kind)).ShouldBe(
+            [
+                ("load default", ActivityKind.Server),
+                ("load at owning", ActivityKind.Client),
+                ("get default", ActivityKind.Internal),
+            ]);
+        trace[0].ParentSpanId.ShouldBe(trace[1].SpanId);
+        trace[1].ParentSpanId.ShouldBe(trace[2].SpanId);
+        trace[2].ParentSpanId.ShouldBe(caller.SpanId);
+        trace[0].HasRemoteParent.ShouldBeTrue();
+        trace[2].GetTagItem("pinyon.result").ShouldBe("not_found");
+    }
+
+    [Fact]
+    public async Task Load_OfAMissingKey_IsOneCall()
+    {
+        await using var cluster = TestCluster.With(
+            new GroupOptions { Name = "users", Loader = (_, _, _) => new(LoadResult.NotFound) });
+        PinyonNode node = cluster["a"];
+        CacheKey key = TestCluster.KeysOf(node, "b").First();
+        var ended = new ConcurrentQueue<Activity>();
+        using var listener = Listener(ended.Enqueue);
+        using var caller = new Activity("caller").Start();
+
+        await node.GetGroup("users").GetAsync(key, Token);
+
+        Activity[] trace = [.. ended.Where(activity => activity.TraceId == caller.TraceId)];
+        Activity request = trace.Single(activity => activity.DisplayName == "get users"
+            && activity.Kind == ActivityKind.Internal);
+        trace.Where(activity => activity.Kind == ActivityKind.Client)
+            .Select(activity => (activity.DisplayName, activity.ParentSpanId))
+            .ShouldBe([("load at b", request.SpanId)]);
+    }
+
+    [Fact]
+    public async Task Hop_NothingListens_CarriesNoTrace()
+    {
+        await using var cluster = TestCluster.Of("a", "b");
+        PinyonNode node = cluster["a"];
+        CacheKey key = TestCluster.KeysOf(node, "b").First();
+        List<string?> traces = [];
+        cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            traces.Add(request.Header.TraceParent);
+            return default;
+        };
+        using var caller = new Activity("caller").Start();
+
+        await node.GetGroup("default").GetAsync(key, Token);
+
+        traces.ShouldNotBeEmpty();
+        traces.ShouldAllBe(trace => trace == null);
+    }
+
+    [Theory]
+    [InlineData("nonsense")]
+    [InlineData("00-00000000000000000000000000000000-0000000000000000-01")]
+    public async Task PeerRequest_WithAnInvalidTraceParent_IsServedWithoutATrace(string trace)
+    {
+        await using var cluster = TestCluster.Of("judging");
+        var ended = new ConcurrentQueue<Activity>();
+        using var listener = Listener(ended.Enqueue);
+        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        {
+            TraceParent = trace,
+        };
+
+        PeerReply reply = await cluster["judging"].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem("k")]), Token);
+
+        reply.Results.ShouldHaveSingleItem().Status.ShouldBe(PeerStatus.NotFound);
+        ended.ShouldNotContain(activity => activity.Kind == ActivityKind.Server && activity.Parent == null
+            && Equals(activity.GetTagItem("pinyon.node"), "judging"));
+    }
+
+    [Fact]
+    public async Task PeerRequest_ForAGroupThatIsNotHere_IsMeasuredWithoutItsName()
+    {
+        await using var cluster = TestCluster.Of("strange");
+        using var measured = new RecordedMeasurements("strange");
+        var header = new PeerHeader(cluster["strange"].RingChecksum, 0, IsFinal: false, NotAfter: 0);
+
+        foreach (string group in (string[])["default", "x1", "x2"])
+        {
+            await cluster["strange"].Handler.HandleAsync(
+                new PeerRequest(PeerOperation.Get, group, header, [new PeerItem("k")]), Token);
+        }
+
+        measured.TagsOf("pinyon.peer.request.duration").ShouldBe(
+            [
+                "group=default operation=get result=answered",
+                "group=unknown operation=get result=answered",
+                "group=unknown operation=get result=answered",
+            ]);
+    }
+
+    private static ActivityListener Listener(Action<Activity> ended)
+    {
+        var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name == "Pinyon",
+            Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
+            ActivityStopped = ended,
+        };
+        ActivitySource.AddActivityListener(listener);
+        return listener;
+    }
+}

@@ -1,0 +1,167 @@
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Migration;
+
+namespace Pinyon.Tests.Interleavings;
+
+/// <summary>Tests a process that returns after an outage longer than the tombstone lifetime.</summary>
+public sealed class LongOutageTests
+{
+    private const double TooLong = ExpirationPolicy.TombstoneLifetime + 60_000;
+
+    private static readonly CacheKey[] OfC = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(3)];
+
+    private static readonly CacheKey[] OfA = [.. ChangingCluster.KeysOf(("abc", 'a'), ("bc", 'c')).Take(2)];
+
+    [Theory]
+    [InlineData("c", "abc", 0)]
+    [InlineData("c", "abc", 1)]
+    [InlineData("c", "cab", 1)]
+    [InlineData("abc", "abc", 0)] // the member's list is unchanged: it was frozen, or cut off from etcd
+    [InlineData("abc", "abc", 1)]
+    public void Member_ThatReturnsTooLate_MigratesOnlyRecentEntries(string itsList, string order, int replicas) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
+        {
+            foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
+            await PartitionAsync(cluster, "ab", "c", itsList);
+            await cluster.On('a').RemoveAsync(OfC[0]);
+            await cluster.On('a').RemoveAsync(OfA[0]);
+            await cluster.SetAsync('a', OfC[1], "of a");
+            await cluster.PassAsync(TooLong);
+            await cluster.SetAsync('c', OfC[2], "young");
+
+            await HealAsync(cluster, "ab", "c", order);
+
+            string?[] found = await Task.WhenAll(OfC.Concat(OfA).Select(key => cluster.GetAsync('b', key)));
+            found.ShouldBe([null, "of a", "young", null, "old"]);
+            cluster.StoredAt('c', OfA[0]).ShouldBeNull();
+        });
+
+    [Fact]
+    public void Member_ThatReturnsInTime_RetainsOldEntries() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', OfC[0], "old");
+            await cluster.PassAsync(TooLong / 2);
+            await PartitionAsync(cluster, "ab", "c", "c");
+            await cluster.PassAsync(TooLong / 2);
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('a', OfC[0])).ShouldBe("old");
+        });
+
+    [Theory]
+    [InlineData("c", 0)]
+    [InlineData("c", 1)]
+    [InlineData("abc", 0)]
+    [InlineData("abc", 1)]
+    public void Member_ThatReturnsAfterTombstonesWereDroppedEarly_ResurrectsNoKey(string itsList, int replicas) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
+        {
+            foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
+            await PartitionAsync(cluster, "ab", "c", itsList);
+            await cluster.On('a').RemoveAsync(OfC[0]);
+            await FloodAsync(cluster, 'a');
+            await cluster.SetAsync('c', OfC[2], "young");
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('b', OfC[0])).ShouldBeNull();
+            if (replicas > 0) (await cluster.GetAsync('b', OfC[1])).ShouldBe("old");
+            (await cluster.GetAsync('b', OfC[2])).ShouldBe("young");
+            (await cluster.GetAsync('b', OfA[0])).ShouldBe("old");
+            cluster.ShouldBeSettled("abc");
+        });
+
+    [Theory]
+    [InlineData("ab")]
+    [InlineData("abc")]
+    public void SmallerSide_WhoseTombstonesWereDroppedEarly_CausesNoLossOnTheLargerSide(string listOfLarger) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.SetAsync('a', OfA[0], "old");
+            await PartitionAsync(cluster, "c", "ab", listOfLarger);
+            await FloodAsync(cluster, 'c');
+
+            await HealAsync(cluster, "ab", "c", "abc");
+
+            (await cluster.GetAsync('b', OfA[0])).ShouldBe("old");
+        });
+
+    [Fact]
+    public void ResurrectionWarning_Received_IsAppliedOnceAndIgnoredByANewerProcess() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.StopAsync('c');
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(5_000);
+            cluster.Start("c", "abc");
+            var warning = new MigrationRequest(SlotSet.All, "a")
+            {
+                OutageMilliseconds = 4_000,
+                PartitionRank = 2 << 16,
+            };
+
+            cluster['c'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
+            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
+            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty
+                .ShouldBeTrue("others may have migrated entries here");
+        });
+
+    [Fact]
+    public void Partition_IntoEqualHalves_DropsEntriesOnOneSideOnly() =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey[] keys = [.. "abcd".Select(name => ChangingCluster.KeyOf(("abcd", name)))];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, cluster['a'].GetOwner(key).Name);
+            await PartitionAsync(cluster, "ad", "bc", "bc");
+            await cluster.PassAsync(TooLong);
+
+            await HealAsync(cluster, "ad", "bc", "abcd");
+
+            string.Concat(await Task.WhenAll(keys.Select(key => cluster.GetAsync('a', key)))).ShouldBeOneOf("ad", "bc");
+        });
+
+    [Fact]
+    public void Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit() =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
+        {
+            var liteMembers = Enumerable.Range(0, 1_100).Select(i => new Member($"guest{i}", $"guest{i}:1", weight: 0));
+            ((MutableMembership)cluster['a'].Membership).Set([cluster['a'].Self, .. liteMembers]);
+            await cluster.PassAsync(1);
+
+            cluster.Set("a");
+            await cluster.PassAsync(1);
+
+            cluster['a'].ResurrectionGuard.Count.ShouldBe(1_024);
+        });
+
+    private static async Task FloodAsync(ChangingCluster cluster, char name)
+    {
+        for (int i = 0; i < 30_000; i++) await cluster.On(name).RemoveAsync($"gone-{i}");
+    }
+
+    private static async Task PartitionAsync(ChangingCluster cluster, string side, string other, string listOfOther)
+    {
+        await cluster.PassAsync(1_000);
+        cluster.SetLinks(side, other, InProcessLinkState.Silent);
+        foreach (char name in side) cluster.SetAt(name, side);
+        foreach (char name in other) cluster.SetAt(name, listOfOther);
+        await cluster.PassAsync(10_000);
+    }
+
+    private static async Task HealAsync(ChangingCluster cluster, string side, string other, string order)
+    {
+        cluster.SetLinks(side, other, InProcessLinkState.Up);
+        foreach (char name in order)
+        {
+            cluster.SetAt(name, side + other);
+            await cluster.PassAsync(2_000);
+        }
+
+        await cluster.PassAsync(10_000);
+    }
+}

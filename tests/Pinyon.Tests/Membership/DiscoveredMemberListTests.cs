@@ -1,0 +1,25 @@
+using Pinyon.Membership;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Membership;
+
+/// <summary>Tests shared behavior of DNS and etcd discovery that the conformance tests do not cover.</summary>
+public sealed class DiscoveredMemberListTests : IMemberProbe
+{
+    ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) => default;
+
+    [Fact]
+    public void Others_ThatGoAfterThisNodeHasLeft_LeaveTheLastSnapshot()
+    {
+        Member self = new("a", "a.test:7946");
+        Member other = new("b", "b.test:7946");
+        using var source = new DiscoveredMemberList(self, this, TimeSpan.FromSeconds(5), new ManualTimeProvider());
+        source.Replace([self, other]);
+        source.Leave();
+
+        source.Replace([]);
+        source.Replace([]);
+
+        source.Current.Members.Single().Name.ShouldBe(other.Name);
+    }
+}

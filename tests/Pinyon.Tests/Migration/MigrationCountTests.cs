@@ -1,0 +1,69 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Tests the entry counts that a node reports for its migrations.</summary>
+public sealed class MigrationCountTests
+{
+    private const int Count = 2_000;
+
+    [Fact]
+    public void EntryCount_TargetAcceptsFewerSlotsThanWereSent_CountsOnlyTheAcceptedSlots() => Run(async cluster =>
+    {
+        CacheKey[] keys = await FillAsync(cluster);
+        int calls = 0;
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+            await cluster.PassAsync(request.Operation is PeerOperation.Replicate && ++calls == 2 ? 500 : 0);
+        cluster.Start("b", "ab");
+        cluster.Set("ab");
+        await cluster.PassAsync(100);
+        cluster['a'].Statistics.Migration.Entries.ShouldBePositive("they are on their way");
+
+        cluster.Start("c", "abc");
+        cluster.Set("abc");
+        await cluster.PassAsync(10_000);
+
+        int entries = keys.Count(key => cluster['a'].GetOwner(key).Name == "b");
+        cluster.Log.Texts.Where(text => text.StartsWith("Finished migrating to b: ", StringComparison.Ordinal))
+            .ShouldHaveSingleItem().ShouldContain($", {entries} entries");
+    });
+
+    [Fact]
+    public void Entries_ThatWereScannedButNotAccepted_AreReportedAsRemaining() => ChangingCluster.Run(
+        "ab", ChangingCluster.Group(), async cluster =>
+        {
+            await FillAsync(cluster);
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+                await cluster.PassAsync(request.Operation is PeerOperation.Replicate ? 2_000 : 0);
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(1), cluster.Time);
+
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster['a'].LeaveAsync(limit.Token));
+
+            long all = cluster.On('a').Statistics.Store.Entries;
+            cluster.Log.Texts.ShouldContain(text => text.Contains($"{all:N0} of {all:N0} entries"));
+        });
+
+    [Fact]
+    public void Removals_ThatAreMigrated_AreNotCounted() => Run(async cluster =>
+    {
+        CacheKey[] keys = await FillAsync(cluster);
+        foreach (CacheKey key in keys[..^10]) await cluster.On('a').RemoveAsync(key);
+
+        cluster.Start("b", "ab");
+        cluster.Set("ab");
+        await cluster.PassAsync(10_000);
+
+        cluster['a'].Statistics.Migration.Entries.ShouldBe(
+            keys[^10..].Count(key => cluster['a'].GetOwner(key).Name == "b"));
+    });
+
+    private static void Run(Func<ChangingCluster, Task> test) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), test);
+
+    private static async Task<CacheKey[]> FillAsync(ChangingCluster cluster)
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, Count).Select(i => new CacheKey($"entry-{i}"))];
+        foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "value");
+        return keys;
+    }
+}

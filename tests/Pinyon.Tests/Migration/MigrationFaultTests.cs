@@ -1,0 +1,296 @@
+using Pinyon.Cluster.Slots;
+using Pinyon.Messages;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>
+/// Tests slot migrations in which members time out, are lost, are unreachable, or send false replies.
+/// </summary>
+public sealed class MigrationFaultTests
+{
+    private const int Count = 1_000;
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void Node_ThatStopsDuringAMigration_LeavesTheSentEntriesAtTheTarget() => Run("abc", async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Transport.BeforeDelivery = (_, request) => IsMigrationCommit(request)
+            ? throw new PeerException(PeerFailure.TimedOut, "It takes too long.")
+            : default;
+        _ = cluster['b'].LeaveAsync();
+        await cluster.PassAsync(5_000);
+
+        await cluster.StopAsync('b');
+
+        await ShouldHaveAllAsync(cluster, "ac");
+        await cluster.PassAsync(10_000);
+        await ShouldHaveAllAsync(cluster, "ac");
+    });
+
+    [Fact]
+    public void MigrationRequest_RepeatedToAMemberThatHasBegunToLeave_IsConfirmedAgain() => Run("abc", async cluster =>
+    {
+        PeerRequest? commit = null;
+        cluster.Transport.BeforeDelivery = (to, request) =>
+        {
+            if (to.Name is "b" && IsMigrationCommit(request)) commit = request;
+            return default;
+        };
+        await cluster['a'].LeaveAsync();
+        _ = cluster['b'].LeaveAsync();
+
+        PeerReply again = await cluster['b'].Handler.HandleAsync(commit!, Cancellation);
+
+        again.Results[0].Value.ToArray().ShouldBe(commit!.Items[0].Value.ToArray());
+    });
+
+    [Fact]
+    public void Entries_ThatAreReadMost_GoFirst() => Run("ab", async cluster =>
+    {
+        await FillAsync(cluster);
+        CacheKey hot = ChangingCluster.KeyOf(("ab", 'a'));
+        await cluster.SetAsync('a', hot, "hot");
+        for (int i = 0; i < 1_000; i++) await cluster.GetAsync('a', hot);
+        var migrated = new List<CacheKey>();
+        cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            if (request.Operation is PeerOperation.Replicate) migrated.AddRange(request.Items.Select(item => item.Key));
+            return default;
+        };
+
+        await cluster['a'].LeaveAsync();
+
+        migrated.IndexOf(hot).ShouldBe(0);
+    });
+
+    [Fact]
+    public void Members_ThatLeaveAtOnce_MigrateEverythingToTheRemainingMember() => Run("abcdef", async cluster =>
+    {
+        await FillAsync(cluster);
+        TimeSpan before = cluster.Time.Elapsed;
+
+        await Task.WhenAll("abcde".Select(name => cluster[name].LeaveAsync()));
+
+        (cluster.Time.Elapsed - before).ShouldBeLessThan(TimeSpan.FromSeconds(5));
+        foreach (char name in "abcde") await cluster.StopAsync(name);
+        await ShouldHaveAllAsync(cluster, "f");
+    });
+
+    [Fact]
+    public void Node_ThatTheOthersCannotReach_JoinsInTime() => Run("abc", async cluster =>
+    {
+        await FillAsync(cluster);
+        await cluster.StopAsync('b');
+        foreach (char name in "ac") await cluster.GetAsync(name, ChangingCluster.KeyOf(("abc", 'b')));
+        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
+        cluster.Transport.BeforeDelivery = (to, _) =>
+            to.Name == "b" ? new ValueTask(new TaskCompletionSource().Task) : default;
+        cluster.Start("b", "abc");
+        TimeSpan before = cluster.Time.Elapsed;
+
+        Task joining = cluster['b'].JoinAsync();
+        while (!joining.IsCompleted) await cluster.PassAsync(10);
+
+        (cluster.Time.Elapsed - before).ShouldBeLessThan(TimeSpan.FromSeconds(2));
+    });
+
+    [Fact]
+    public void Member_ThatAcceptsMoreSlotsThanOffered_GetsNoOtherSlots() => Run("abc", async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Start("d", "abcde");
+        cluster.Start("e", "abcde");
+        cluster.Transport.Listen(TestCluster.MemberNamed("d"), new Greedy(cluster['d'].Handler));
+
+        cluster.Set("abcde");
+        await cluster.PassAsync(10_000);
+
+        await ShouldHaveAllAsync(cluster, "e");
+    });
+
+    [Fact]
+    public void Slots_MigratingWhenMembersChange_AreNotForgotten() => Run("abc", async cluster =>
+    {
+        await FillAsync(cluster);
+        var held = new TaskCompletionSource();
+        cluster.Start("d", "abcd");
+        cluster.Transport.BeforeDelivery = (to, request) =>
+            to.Name == "d" && IsMigrationCommit(request) ? new ValueTask(held.Task) : default;
+        cluster.Set("abcd");
+        await cluster.PassAsync(500);
+        cluster.Start("e", "abcde");
+        cluster.Set("abcde");
+        await cluster.PassAsync(3_500);
+
+        await cluster.StopAsync('d');
+        held.SetException(new PeerException(PeerFailure.Unreachable, "It is gone."));
+        await cluster.ChangeAsync("abce");
+        await cluster.PassAsync(10_000);
+
+        await ShouldHaveAllAsync(cluster, "abce");
+    });
+
+    [Fact]
+    public void MigrationRequest_ThatArrivesAfterItsSourceWithdrewIt_IsRejected() => Run("ab", async cluster =>
+    {
+        await FillAsync(cluster);
+        var late = new TaskCompletionSource();
+        bool isOver = false;
+        cluster.Start("c", "abc");
+        cluster.Transport.BeforeDelivery = (_, request) =>
+            request.Operation is not PeerOperation.MigrateSlots || (!isOver && !IsMigrationCommit(request)) ? default
+                : new ValueTask(isOver ? new TaskCompletionSource().Task : late.Task);
+        cluster.Set("abc");
+        await cluster.PassAsync(500);
+        isOver = true;
+        await cluster.PassAsync(10_000);
+        MaxOwnersPerSlot().ShouldBe(1);
+
+        late.SetResult();
+        await cluster.PassAsync(1);
+
+        MaxOwnersPerSlot().ShouldBe(1);
+
+        int MaxOwnersPerSlot() => Enumerable.Range(0, KeySlot.Count)
+            .Max(slot => "abc".Count(name => cluster[name].View.IsServing(slot)));
+    });
+
+    [Fact]
+    public void Member_ThatAnswersPingsButImportsNothing_DelaysNoOtherMigration() => Run("abc", async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Start("d", "abcde");
+        cluster.Start("e", "abcde");
+        cluster.Transport.BeforeDelivery = (to, request) =>
+            to.Name == "d" && request.Operation is PeerOperation.MigrateSlots or PeerOperation.ImportSlots
+                ? new ValueTask(new TaskCompletionSource().Task)
+                : default;
+
+        cluster.Set("abcde");
+        await cluster.PassAsync(30_000);
+
+        cluster['e'].View.States.GetSlots(SlotState.Importing).IsEmpty.ShouldBeTrue();
+        await ShouldHaveAllAsync(cluster, "abce");
+    });
+
+    [Theory]
+    [InlineData("ab")]
+    [InlineData("ba")]
+    public void Members_KilledAtOnceAndRestartedWithNewRunIds_RecoverEverything(string killed) =>
+        Run("abc", replicas: 2, test: async cluster =>
+        {
+            await FillAsync(cluster);
+            foreach (char name in killed) await cluster.StopAsync(name);
+            await ShouldHaveAllAsync(cluster, "c");
+
+            foreach (char name in killed)
+            {
+                cluster.RenewRunId(name);
+                cluster.Start($"{name}", "abc");
+                cluster.Set("abc");
+                await cluster.PassAsync(100);
+            }
+
+            await cluster.PassAsync(10_000);
+            await ShouldHaveAllAsync(cluster, "abc");
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Clear_ByAMemberThatDoesNotKnowThePendingOwnerYet_ReachesIt(bool isByTag) => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
+        await cluster.SetAsync('a', key, "old");
+        cluster.Start("d", "abcd");
+        foreach (char name in "bcd") cluster.SetAt(name, "abcd");
+        while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
+
+        await (isByTag ? cluster.On('a').RemoveByTagAsync("tag").AsTask() : cluster.On('a').ClearAsync().AsTask());
+
+        (await cluster.GetAsync('a', key)).ShouldBeNull();
+        (await cluster.GetAsync('d', key)).ShouldBeNull();
+    });
+
+    [Fact]
+    public void Slot_MigratedToAMemberThatNoLongerOwnsIt_IsMigratedOnToItsOwner() => Run("ab", async cluster =>
+    {
+        // Simulate that b was lost and has just returned.
+        var offer = new MigrationRequest(
+            SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", TargetRunId: 0, IsLeaving: true);
+        PeerResult answer = await SendAsync(offer);
+        await SendAsync(offer with { TargetRunId = answer.Version });
+        await cluster.PassAsync(1_000);
+
+        cluster.ShouldBeSettled("ab");
+
+        async Task<PeerResult> SendAsync(MigrationRequest migration)
+        {
+            PeerRequest request = migration.ToRequest(ringChecksum: 0, clock: migration.TargetRunId, notAfter: ulong.MaxValue);
+            return (await cluster['a'].Handler.HandleAsync(request, CancellationToken.None)).Results[0];
+        }
+    });
+
+    [Fact]
+    public void Removal_OfTheLastEntryWhileThePendingOwnerIsSilent_ReachesItBeforeTheNodeStops() =>
+        Run("ab", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));
+            await cluster.SetAsync('a', key, "old");
+            cluster.Transport.BeforeReply = async (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return;   // b has the entry now
+                cluster.Transport.BeforeReply = null;
+                cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
+                await cluster.On('a').RemoveAsync(key, Cancellation);
+            };
+
+            Task leave = cluster['a'].LeaveAsync(Cancellation);
+            await cluster.PassAsync(3_000);
+            cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
+            await leave;
+            await cluster.StopAsync('a');
+
+            (await cluster.GetAsync('b', key)).ShouldBeNull();
+        });
+
+    private static bool IsMigrationCommit(PeerRequest request) =>
+        request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0;
+
+    private static void Run(string names, Func<ChangingCluster, Task> test, int replicas = 0) =>
+        ChangingCluster.Run(names, ChangingCluster.Group(replicas), test);
+
+    private static CacheKey KeyAt(int number) => new($"entry-{number}");
+
+    private static async Task FillAsync(ChangingCluster cluster)
+    {
+        for (int i = 0; i < Count; i++) await cluster.SetAsync('a', KeyAt(i), $"{i}");
+    }
+
+    private static async Task ShouldHaveAllAsync(ChangingCluster cluster, string names)
+    {
+        foreach (char name in names)
+        {
+            IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
+                [.. Enumerable.Range(0, Count).Select(KeyAt)], Cancellation);
+            found.Count(result => result.Entry is null).ShouldBe(0, $"missing through {name}");
+        }
+    }
+
+    /// <summary>A member that claims to accept every slot.</summary>
+    private sealed class Greedy(IPeerHandler member) : IPeerHandler
+    {
+        public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+        {
+            PeerReply reply = await member.HandleAsync(request, cancellationToken);
+            if (request.Operation is not PeerOperation.MigrateSlots || IsMigrationCommit(request)) return reply;
+            byte[] all = SlotSet.All.ToBytes();
+            return reply with { Results = [reply.Results[0] with { Value = all }] };
+        }
+    }
+}

@@ -1,0 +1,292 @@
+using Pinyon.Messages;
+using Pinyon.Migration.Transfer;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>A migration obeys its rate limit, reports its progress, and resumes after a failed call.</summary>
+public sealed class MigrationThrottleTests
+{
+    private static readonly CacheKey[] Keys = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(2_000)];
+
+    private static readonly string Value = new('x', 1_000);
+
+    private static GroupOptions WithoutWaitForReplicas =>
+        ChangingCluster.Group(replicas: 1).With(group => group.WaitForReplicas = false);
+
+    [Fact]
+    public void Leave_WithARateLimit_IsThrottledAndReportsProgress() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.MigrationBytesPerSecond = 200_000;
+            cluster.Start("c", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(5_000);
+            foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value);
+            TimeSpan start = cluster.Time.Elapsed;
+
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(6_000);
+
+            cluster['c'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
+            cluster['c'].Statistics.Migration.Bytes.ShouldBePositive();
+            cluster.Log.Texts.ShouldContain(line => line.Contains("Slot migration is in progress"));
+            await leave;
+            (cluster.Time.Elapsed - start).TotalSeconds.ShouldBe(10, tolerance: 0.5);
+            foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
+        });
+
+    [Fact]
+    public void Migration_ByDefault_IsThrottledForAJoinButNotForALeave() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(400);
+            cluster['a'].Statistics.Migration.Entries.ShouldBeInRange(3_000, 9_000);
+            await cluster.PassAsync(10_000);
+
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(100);
+            leave.IsCompletedSuccessfully.ShouldBeTrue();
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Join_WhileAnotherMemberIsLost_ContinuesAtFullSpeed(bool isOffTheList) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(200);
+
+            await cluster.StopAsync('b');
+            await (isOffTheList ? cluster.ChangeAsync("ac") : cluster['a'].PingAsync("b"));
+            await cluster.PassAsync(100);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
+    public void Join_WithReplicasOfAMemberThatWasListedBeforeItStarted_MigratesEachEntryOnce() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(1_000)];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "short");
+            int migrated = 0;
+            cluster.Transport.BeforeDelivery = (to, request) =>
+            {
+                if (request.Operation is PeerOperation.Replicate && to.Name is "c") migrated += request.Items.Length;
+                return new(cluster.PassAsync(1));
+            };
+
+            await cluster.ChangeAsync("abc");
+            cluster.Start("c", "abc");
+            await cluster.PassAsync(10_000);
+
+            migrated.ShouldBeInRange(1_000, 1_200); // a few hot keys are sent first, and again in the scan
+        });
+
+    [Fact]
+    public void Slots_OfAMemberThatMustDropItsOldEntries_ReturnAtFullSpeed() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000)];
+            await cluster.CutOffAsync('c', "ab");
+            foreach (char name in "ab") cluster.SetAt(name, "ab");
+            cluster.SetAt('c', "c");
+            await cluster.PassAsync(70_000);
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "short");
+            CacheKey[] others = [.. ChangingCluster.KeysOf(("ab", 'a')).Take(40_000)];
+            foreach (CacheKey key in others) await cluster.On('a').RemoveAsync($"{{{key}}}gone");
+
+            cluster.SetLinks("c", "ab", InProcessLinkState.Up);
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
+    public void Join_OfAMemberThatConsidersTheCurrentOwnerLost_ContinuesAtFullSpeed() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(100);
+
+            cluster.Transport.SetLink(cluster['c'].Self, cluster['a'].Self, InProcessLinkState.Refused);
+            await cluster['c'].PingAsync("a");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100)]
+    public void Join_ReplacingADeadMember_DoesNotDelayTheResync(int millisecondsLater) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('a', key, "short");
+            }
+
+            await cluster.StopAsync('b');
+            if (millisecondsLater > 0) await cluster.ChangeAsync("a");
+            await cluster.PassAsync(millisecondsLater);
+            cluster.Start("c", "ac");
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Theory]
+    [InlineData("c")]
+    [InlineData("ac")]   // it was frozen, and has noticed nothing
+    public void Slots_OwnedByBothSidesOfAPartition_MigrateAtFullSpeed(string listOfOwner) =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.CutOffAsync('a', "c");
+            cluster.SetAt('a', "a");
+            if (listOfOwner != "ac") cluster.SetAt('c', listOfOwner);
+            await cluster.PassAsync(70_000);
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('a', key, "short");
+            }
+
+            cluster.SetLinks("a", "c", InProcessLinkState.Up);
+            cluster.SetAt('a', "ac");
+            if (listOfOwner != "ac") cluster.SetAt('c', "ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed(bool hasNewRunId) =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
+            {
+                await cluster.SetAsync('c', key, "short");
+            }
+
+            await cluster['c'].LeaveAsync();
+            await cluster.StopAsync('c');
+            if (hasNewRunId) cluster.RenewRunId('c');
+            await cluster.ChangeAsync("ac");
+            await cluster.PassAsync(1);
+            cluster.Start("c", "ac");
+            await cluster.PassAsync(200);
+
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+        });
+
+    [Fact]
+    public void Write_ThatItsOwnerAcknowledgesAlone_DoesNotWaitForReplicasDuringAJoin() =>
+        ChangingCluster.Run("ab", WithoutWaitForReplicas, async cluster =>
+        {
+            await BeginJoinAsync(cluster);
+            await cluster.PassAsync(200);
+            cluster.Transport.BeforeDelivery = (to, _) => to.Name is "b" ? new(cluster.PassAsync(100)) : default;
+            TimeSpan start = cluster.Time.Elapsed;
+
+            await cluster.SetAsync('a', ChangingCluster.KeyInOrder("abc"), "at once");
+
+            cluster.Time.Elapsed.ShouldBe(start);
+            cluster['a'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
+        });
+
+    [Fact]
+    public void Join_AfterAMinute_ContinuesAtFullSpeed() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            int largestCall = 0;
+            cluster.Transport.BeforeDelivery = (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                largestCall = Math.Max(largestCall, request.Items.Length);
+                return new(cluster.PassAsync(1_000));
+            };
+            await BeginJoinAsync(cluster, valueLength: 800);
+
+            await cluster.PassAsync(58_000);
+            largestCall.ShouldBe(MigrationThrottle.MaxEntriesPerCall);
+            await cluster.PassAsync(5_000);
+            largestCall.ShouldBeGreaterThan(MigrationThrottle.MaxEntriesPerCall);
+        });
+
+    [Fact]
+    public void Join_ThatTakesLong_IsLoggedByTheJoiningNode() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Transport.BeforeDelivery = (_, request) =>
+                request.Operation is PeerOperation.Replicate ? new(cluster.PassAsync(1_000)) : default;
+            await BeginJoinAsync(cluster);
+
+            await cluster.PassAsync(30_000);
+
+            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("This node stores"))];
+            lines[..^1].Length.ShouldBeInRange(2, 3);
+            lines[..^1].ShouldAllBe(line => line.Contains("Still importing"));
+            lines[^1].ShouldBe("Finished importing slots. This node stores 10,000 entries.");
+        });
+
+    [Fact]
+    public void Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value + Value + Value + Value);
+            (long bytes, var answer) = (0, new TaskCompletionSource());
+            cluster.Transport.BeforeDelivery = (to, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                if (to.Name == "a") bytes += request.Items.Sum(item => item.Length);
+                return new(answer.Task);
+            };
+
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(500);
+
+            bytes.ShouldBeInRange(1 << 20, 2 << 20);
+            answer.SetResult();
+            await leave;
+        });
+
+    [Fact]
+    public void Leave_WhoseConnectionBreaks_ResumesWhereItStopped() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value);
+            (int calls, int arrived) = (0, 0);
+            cluster.Transport.BeforeDelivery = (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                if (++calls == 2) throw new PeerException(PeerFailure.Unreachable, "The connection was reset.");
+                arrived += request.Items.Length;
+                return default;
+            };
+
+            await cluster['c'].LeaveAsync();
+
+            arrived.ShouldBe(Keys.Length);
+            foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
+        });
+
+    /// <summary>Starts migrating 10,000 entries from <c>a</c> to <c>c</c>.</summary>
+    private static async Task BeginJoinAsync(ChangingCluster cluster, int valueLength = 5)
+    {
+        foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000))
+        {
+            await cluster.SetAsync('a', key, Value[..valueLength]);
+        }
+
+        cluster.Start("c", "abc");
+        await cluster.ChangeAsync("abc");
+    }
+}

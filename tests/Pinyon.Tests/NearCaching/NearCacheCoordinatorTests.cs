@@ -1,0 +1,132 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+
+namespace Pinyon.Tests.NearCaching;
+
+/// <summary>Tests how a lease holder processes any reply of an owner.</summary>
+public sealed class NearCacheCoordinatorTests : IAsyncDisposable
+{
+    private readonly NearCacheCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData(1000, 0, 10_000, 989, true)]
+    [InlineData(1000, 0, 10_000, 990, false)] // the lease has expired
+    [InlineData(1000, 400, 10_000, 399, true)]
+    [InlineData(1000, 400, 10_000, 400, false)] // the entry has expired
+    [InlineData(1000, 0, 300, 299, true)]
+    [InlineData(1000, 0, 300, 300, false)] // the near-cache grant has expired
+    [InlineData(1000, 0, 0, 0, false)] // near caching was not granted
+    [InlineData(0, 0, 10_000, 0, false)] // no lease was granted
+    public void Entry_AtAGivenTime_IsValidOnlyWithinAllLimits(
+        long leaseTime, long timeToLive, long grantedFor, int elapsed, bool isGood)
+    {
+        Take(leaseTime, timeToLive, grantedFor, lease: 7);
+
+        _cluster.Advance(elapsed);
+
+        Reads(out _).ShouldBe(isGood);
+    }
+
+    [Fact]
+    public void Entry_WithATimeToLive_ReportsTheRemainderSinceTheRequestWasSent()
+    {
+        Take(leaseTime: 1000, timeToLive: 400, grantedFor: 400, lease: 7, inFlight: 100);
+
+        Reads(out PeerResult copy).ShouldBeTrue();
+
+        copy.TimeToLive.ShouldBe(300);
+    }
+
+    [Fact]
+    public void Entry_GrantedForADuration_CountsItFromWhenTheRequestWasSent()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 300, lease: 7, inFlight: 100);
+
+        _cluster.Advance(199);
+        Reads(out _).ShouldBeTrue();
+        _cluster.Advance(1);
+        Reads(out _).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Entry_GrantedForAnHour_IsCappedAtTenSeconds()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 3_600_000, lease: 7);
+        for (int i = 0; i < 11; i++)
+        {
+            _cluster.Advance(900);
+            Take(leaseTime: 1000, timeToLive: 0, grantedFor: 0, lease: 7);
+        }
+
+        Reads(out _).ShouldBeTrue();
+        _cluster.Advance(100);
+        Reads(out _).ShouldBeFalse("its owner forgets who holds it");
+    }
+
+    [Fact]
+    public void Reply_FromAnotherRingOrWithoutALease_IsNotNearCached()
+    {
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7, otherRing: 1);
+        Reads(out _).ShouldBeFalse();
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 0);
+        Reads(out _).ShouldBeFalse();
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    public void Renewal_FromAnotherRing_RenewsNothing(ulong otherRing, bool isGood)
+    {
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7);
+        _cluster.Advance(500);
+        ulong ring = View.Slots.RingChecksum;
+
+        Coordinator.ProcessReply(
+            new NearCacheRequest(SentAt: 501, 0),
+            Owner,
+            new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
+            new PeerReply(ring + otherRing, 0, [], LeaseId: 7, LeaseMilliseconds: 1000));
+
+        _cluster.Advance(500);
+        Reads(out _).ShouldBe(isGood);
+    }
+
+    [Fact]
+    public void Request_ThatIsFinal_DoesNotRequestNearCaching()
+    {
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: true, NotAfter: 0);
+
+        Coordinator.PrepareRequest(View, Owner, ref header).ShouldBe(default);
+
+        (header.LeaseHolder, header.RequestsLease).ShouldBe(("", false));
+    }
+
+    private NearCacheCoordinator Coordinator => _cluster['b'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!;
+
+    private ClusterView View => _cluster['b'].View;
+
+    private MemberLink Owner => View.FindLink("a")!;
+
+    private PeerItem Item => new(_cluster.Key);
+
+    private void Take(
+        long leaseTime, long timeToLive, long grantedFor, ulong lease, ulong otherRing = 0, double inFlight = 0)
+    {
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: false, NotAfter: 0);
+        NearCacheRequest sent = Coordinator.PrepareRequest(View, Owner, ref header);
+        _cluster.Advance(inFlight);
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive)
+        {
+            NearCacheMilliseconds = grantedFor,
+        };
+        var request = new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [Item]);
+        Coordinator.ProcessReply(
+            sent, Owner, request, new PeerReply(header.RingChecksum + otherRing, 0, [result], lease, leaseTime));
+    }
+
+    private bool Reads(out PeerResult copy) =>
+        Coordinator.TryRead(View, Owner, _cluster.Key, out copy);
+}

@@ -1,0 +1,289 @@
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Cluster;
+
+namespace Pinyon.Tests.NearCaching;
+
+/// <summary>Tests the read lease of each pair of members, and how long its near-cache entries are valid.</summary>
+public sealed class NearCacheLeaseTests : IAsyncDisposable
+{
+    private readonly NearCacheCluster _cluster = new();
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task Get_OfANearCachedKey_ReturnsTheSameEntryWithoutCallingTheOwner()
+    {
+        var value = new CacheValue("v"u8.ToArray(), Flags: 7, TimeToLive: TimeSpan.FromSeconds(60));
+        await _cluster.On('a').SetAsync(_cluster.Key, value, Cancellation);
+        await _cluster.NearCacheAsync('b');
+        _cluster.Advance(500);
+
+        CacheEntry copy = (await _cluster.On('b').GetIfPresentAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
+        CacheEntry entry = (await _cluster.On('a').GetIfPresentAsync(_cluster.Key, Cancellation)).ShouldNotBeNull();
+
+        _cluster.Calls('a', PeerOperation.Get).ShouldBe(1);
+        (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((entry.Flags, entry.Version, entry.TimeToLive));
+        copy.Value.ToArray().ShouldBe(entry.Value.ToArray());
+    }
+
+    [Fact]
+    public async Task Batch_WithNearCachedKeys_RequestsOnlyTheOthers()
+    {
+        CacheKey other = _cluster.KeyOf("other");
+        await _cluster.SetAsync('a', "one");
+        await _cluster.SetAsync('a', "two", key: other);
+        await _cluster.NearCacheAsync('b');
+
+        for (int i = 0; i < 3; i++)
+        {
+            IReadOnlyList<BatchGetResult> found =
+                await _cluster.On('b').GetManyAsync([_cluster.Key, other], Cancellation);
+            found.ShouldAllBe(result => result.Entry != null);
+        }
+
+        int calls = _cluster.Calls('a', PeerOperation.Get) + _cluster.Calls('a', PeerOperation.Load);
+        calls.ShouldBe(2, "one for each key");
+    }
+
+    [Fact]
+    public async Task Lease_WhileItsEntriesAreRead_IsRenewedAtAThirdForAllOfThem()
+    {
+        CacheKey other = _cluster.KeyOf("other");
+        await _cluster.SetAsync('a', "one");
+        await _cluster.SetAsync('a', "two", key: other);
+        await _cluster.NearCacheAsync('b');
+        await _cluster.NearCacheAsync('b', other);
+
+        for (int i = 0; i < 90; i++)
+        {
+            _cluster.Advance(100);
+            (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue($"after {i} tenths of a second");
+        }
+
+        (await _cluster.ServesFromNearCacheAsync('b', other)).ShouldBeTrue("the same lease");
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBeInRange(20, 27);
+        _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Lease_ThatExpired_IsNotGrantedAgainForTenSeconds()
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.NearCacheAsync('b');
+        _cluster.Set('a', InProcessLinkState.Refused);
+        _cluster.Advance(1100);
+        _cluster.Set('a', InProcessLinkState.Up);
+        (await _cluster['b'].View.FindLink("a")!.AnswersNowAsync()).ShouldBeTrue();
+
+        _cluster['b'].Statistics.LeasesLost.ShouldBe(1);
+        for (int i = 0; i < 9; i++)
+        {
+            (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse($"after {i} seconds");
+            _cluster.Advance(1000);
+        }
+
+        _cluster.Advance(1000);
+        await _cluster.NearCacheAsync('b');
+    }
+
+    [Fact]
+    public async Task Lease_WhoseReplyTookLong_IsCountedFromSending()
+    {
+        await _cluster.SetAsync('a', "one");
+        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
+        Task<string?> get = _cluster.GetAsync('b');
+        _cluster.Advance(950);
+        answer.SetResult();
+        await get;
+
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue();
+        _cluster.Set('a', InProcessLinkState.Refused);
+        _cluster.Advance(45);
+        _cluster.Set('a', InProcessLinkState.Up);
+
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse("a second after sending");
+    }
+
+    [Fact]
+    public async Task Lease_WhoseRenewalTookLong_IsCountedFromSending()
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.NearCacheAsync('b');
+        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.RenewReadLease);
+        _cluster.Advance(400);
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(1);
+        _cluster.Advance(300);
+        answer.SetResult();
+        _cluster.Set('a', InProcessLinkState.Refused);
+
+        _cluster.Advance(680);
+        _cluster.IsNearCached('b').ShouldBeTrue("renewed");
+        _cluster.Advance(20);
+        _cluster.IsNearCached('b').ShouldBeFalse("a second after sending");
+    }
+
+    [Fact]
+    public void Lease_AtItsOwner_IsCountedFromTheReply()
+    {
+        ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
+        var request = new PeerRequest(
+            PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
+
+        GrantedLease? lease = _cluster['a'].View.FindReadLease(request.Header);
+        granted.BeginRequest(lease, request);
+        _cluster.Advance(600);
+        ReadLeaseGrant answered = granted.EndRequest(lease, request);
+        _cluster.Advance(600);
+        granted.BeginRequest(lease, request);
+
+        granted.EndRequest(lease, request).ShouldBe(answered, "it lasts, and goes on");
+    }
+
+    [Fact]
+    public async Task NearCacheEntry_OfAnEntryWithATimeToLive_ExpiresWithTheEntry()
+    {
+        await _cluster.SetAsync('a', "one", TimeSpan.FromMilliseconds(400));
+        _cluster.Advance(150);
+        await _cluster.NearCacheAsync('b');
+
+        _cluster.Advance(249);
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue();
+        _cluster.Advance(1);
+
+        (await _cluster.GetAsync('b')).ShouldBeNull();
+    }
+
+    [Fact]
+    public async Task NearCacheEntry_OfAnEntryWithATimeToIdle_IsRenewedOftenEnoughToKeepIt()
+    {
+        PeerItem item = new(_cluster.Key, "one"u8.ToArray()) { TimeToIdle = 3000 };
+        await CallOwnerAsync(PeerOperation.Set, item, header => header with { NotAfter = ulong.MaxValue });
+
+        for (int i = 0; i < 100; i++)
+        {
+            (await _cluster.GetAsync('b')).ShouldBe("one", $"after {i} fifths of a second");
+            _cluster.Advance(200);
+        }
+
+        _cluster.Calls('a', PeerOperation.Get).ShouldBeInRange(15, 30);
+    }
+
+    [Fact]
+    public async Task NearCacheEntry_OfAnEntryWithARefresh_ExpiresWhenTheRefreshIsDue()
+    {
+        await using var cluster = new NearCacheCluster(new GroupOptions
+        {
+            Name = PinyonNodeOptions.DefaultGroup,
+            NearCacheMinReadsPerSecond = 0,
+            Loader = (_, _, _) => ValueTask.FromResult(LoadResult.Found("one"u8.ToArray())),
+            TimeToLive = TimeSpan.FromSeconds(100),
+            RefreshAfter = TimeSpan.FromSeconds(3),
+            JitterRatio = 0,
+        });
+        await cluster.On('a').GetAsync(cluster.Key, Cancellation);
+        cluster.Advance(1000);
+        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
+        PeerItem[] items = [new(cluster.Key)];
+
+        PeerReply reply = await cluster['a'].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, items), Cancellation);
+
+        reply.Results[0].NearCacheMilliseconds.ShouldBe(2000);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Request_FinalOrFromAnotherRing_GrantsNothing(bool isFinal)
+    {
+        await _cluster.SetAsync('a', "one");
+
+        PeerReply refused = await CallOwnerAsync(
+            PeerOperation.Get,
+            new PeerItem(_cluster.Key),
+            header => isFinal
+                ? header with { IsFinal = true }
+                : header with { RingChecksum = header.RingChecksum + 1 });
+        PeerReply granted = await CallOwnerAsync(PeerOperation.Get, new PeerItem(_cluster.Key), header => header);
+
+        (refused.LeaseId, refused.LeaseMilliseconds, refused.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
+        refused.Results[0].Status.ShouldBe(PeerStatus.Found);
+        granted.LeaseId.ShouldNotBe(0ul);
+        (granted.LeaseMilliseconds, granted.Results[0].NearCacheMilliseconds).ShouldBe((1000, 10_000));
+    }
+
+    [Fact]
+    public async Task Request_OfAMemberWithoutALease_GrantsNoNearCacheEntry()
+    {
+        await _cluster.SetAsync('a', "one");
+
+        PeerReply reply = await CallOwnerAsync(
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { RequestsLease = false });
+
+        (reply.LeaseId, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0));
+        _cluster.NearCacheStatisticsOf('a').Granted.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Request_OfAnUnknownMember_GrantsNothing()
+    {
+        await _cluster.SetAsync('a', "one");
+
+        PeerReply reply = await CallOwnerAsync(
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { LeaseHolder = "nobody" });
+
+        (reply.LeaseId, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0));
+    }
+
+    [Fact]
+    public async Task NearCacheEntry_OfARestartedOwner_IsInvalidOnceTheLeaseHolderSeesTheRestart()
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.NearCacheAsync('b');
+        CacheKey other = _cluster.KeyOf("other");
+
+        _cluster.Advance(1);
+        _cluster.Start('a');
+        _cluster.Advance(400);
+        await _cluster.GetAsync('b', other);
+
+        (await _cluster.GetAsync('b'))
+            .ShouldBeNull("the new owner tracks neither the near-cache entry nor its lease holder");
+    }
+
+    [Fact]
+    public async Task Owner_ReadingItsOwnKeys_BypassesTheNearCache()
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.GetAsync('a');
+        await _cluster.GetAsync('a');
+
+        NearCacheStatistics nearCache = _cluster.NearCacheStatisticsOf('a');
+        (nearCache.Entries, nearCache.Hits, nearCache.Granted).ShouldBe((0, 0, 0));
+    }
+
+    private async Task<PeerReply> CallOwnerAsync(
+        PeerOperation operation, PeerItem item, Func<PeerHeader, PeerHeader> change)
+    {
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        };
+        return await _cluster['a'].Handler.HandleAsync(
+            new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, change(header), [item]), Cancellation);
+    }
+}

@@ -1,0 +1,368 @@
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.Timing;
+
+namespace Pinyon.Tests.NearCaching;
+
+/// <summary>
+/// A write blocks grants, invalidates near caches or waits for their leases, and only then is applied and acknowledged,
+/// whichever messages are in flight.
+/// </summary>
+public sealed class NearCacheWriteTests : IAsyncDisposable
+{
+    private readonly NearCacheCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData('a')]
+    [InlineData('b')]
+    [InlineData('c')]
+    public async Task Set_ThroughAnyNode_InvalidatesAllNearCachesBeforeItIsAppliedAndAcknowledged(char writer)
+    {
+        await NearCacheEverywhereAsync();
+        TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
+
+        Task set = _cluster.SetAsync(writer, "new");
+
+        set.IsCompleted.ShouldBeFalse("acknowledged while near-cache entries may be read");
+        (await _cluster.GetAsync('a')).ShouldBe("old", "applied while near-cache entries may be read");
+        invalidation.SetResult();
+        await set;
+        await ShouldReadEverywhereAsync("new");
+    }
+
+    [Theory]
+    [InlineData("remove")]
+    [InlineData("set many")]
+    [InlineData("remove at its owner")]
+    [InlineData("remove by tag")]
+    [InlineData("clear")]
+    [InlineData("clear at its owner")]
+    [InlineData("set if it has its version")]
+    public async Task Write_OfAnyKind_InvalidatesAllNearCaches(string write)
+    {
+        await NearCacheEverywhereAsync();
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        string? expected = null;
+        switch (write)
+        {
+            case "remove":
+                await _cluster.On('c').RemoveAsync(_cluster.Key, cancellation);
+                break;
+            case "remove at its owner":
+                await _cluster.On('a').RemoveAsync(_cluster.Key, cancellation);
+                break;
+            case "clear at its owner":
+                await _cluster.On('a').ClearAsync(cancellation);
+                break;
+            case "clear":
+                await _cluster.On('c').ClearAsync(cancellation);
+                break;
+            case "remove by tag":
+                await _cluster.On('c').RemoveByTagAsync("tag", cancellation);
+                break;
+            case "set if it has its version":
+                ulong version = (await _cluster.On('b').GetIfPresentAsync(_cluster.Key, cancellation))!.Value.Version;
+                await _cluster.On('b').TrySetAsync(
+                    _cluster.Key, new CacheValue("new"u8.ToArray()), WriteCondition.IfVersion(version), cancellation);
+                expected = "new";
+                break;
+            default:
+                var value = new CacheValue("new"u8.ToArray());
+                await _cluster.On('c').SetManyAsync(
+                    [new(_cluster.KeyOf("other"), value), new(_cluster.Key, value)], cancellation);
+                expected = "new";
+                break;
+        }
+
+        await ShouldReadEverywhereAsync(expected);
+    }
+
+    [Fact]
+    public void Clear_ThatTheOwnerLearnsOfLater_InvalidatesAllNearCachesBeforeItIsApplied() => _cluster.Run(async () =>
+    {
+        await NearCacheEverywhereAsync();
+        TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
+        ulong watermark = HybridClock.Add(_cluster['b'].Handler.Hello.Clock, TimeSpan.FromMilliseconds(1));
+
+        _cluster['a'].Handler.OnWatermarksReceived(new GroupWatermarks(PinyonNodeOptions.DefaultGroup, watermark, 0, []));
+
+        (await _cluster.GetAsync('a')).ShouldBe("old", "cleared while near-cache entries may be read");
+        invalidation.SetResult();
+        await _cluster.PassAsync(10);
+        await ShouldReadEverywhereAsync(null);
+    });
+
+    [Fact]
+    public async Task Set_WhileItNotifiesLeaseHolders_BlocksAllGrants()
+    {
+        await NearCacheEverywhereAsync();
+        TaskCompletionSource invalidated = _cluster.HoldReplies(PeerOperation.Invalidate);
+
+        Task set = _cluster.SetAsync('a', "new");
+        (await _cluster.GetAsync('b')).ShouldBe("old", "its near-cache entry was invalidated, so it calls the owner");
+        bool wasNearCached = await _cluster.ServesFromNearCacheAsync('b');
+        invalidated.SetResult();
+        await set;
+
+        wasNearCached.ShouldBeFalse();
+        await ShouldReadEverywhereAsync("new");
+    }
+
+    [Fact]
+    public async Task Set_InTheMiddleOfAGet_LeavesNoStaleNearCacheEntry()
+    {
+        // Interrupt the get at each of the owner's clock reads in turn. Those are before and after the owner records
+        // the lease holder, and before and after it reads the store.
+        int interrupted = 0;
+        for (int clockRead = 1; clockRead <= 12; clockRead++)
+        {
+            CacheKey key = _cluster.KeyOf($"key{clockRead}");
+            await _cluster.SetAsync('a', "old", key: key);
+            Task set = Task.CompletedTask;
+            int readsLeft = clockRead;
+            _cluster.OnOwnerClockRead = () =>
+            {
+                if (--readsLeft == 0)
+                {
+                    interrupted++;
+                    set = _cluster.SetAsync('a', "new", key: key);
+                }
+            };
+
+            await _cluster.GetAsync('b', key);
+            _cluster.OnOwnerClockRead = null;
+            await (readsLeft > 0 ? _cluster.SetAsync('a', "new", key: key) : set);
+
+            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"written at clock read {clockRead}");
+        }
+
+        interrupted.ShouldBeGreaterThan(3);
+    }
+
+    [Theory]
+    [InlineData('a', 0)]
+    [InlineData('a', 4)] // enough reads that the next one is granted near caching, whatever the write costs
+    [InlineData('c', 4)]
+    public async Task Get_InTheMiddleOfASet_LeavesNoStaleNearCacheEntry(char writer, int reads)
+    {
+        int interrupted = 0;
+        for (int clockRead = 1; clockRead <= 12; clockRead++)
+        {
+            CacheKey key = _cluster.KeyOf($"key{clockRead}");
+            await _cluster.SetAsync('a', "old", key: key);
+            for (int i = 0; i < reads; i++)
+            {
+                await _cluster['a'].Handler.HandleAsync(GetOf(key), TestContext.Current.CancellationToken);
+            }
+
+            Task get = Task.CompletedTask;
+            int readsLeft = clockRead;
+            _cluster.OnOwnerClockRead = () =>
+            {
+                if (--readsLeft == 0)
+                {
+                    interrupted++;
+                    get = _cluster.GetAsync('b', key);
+                }
+            };
+
+            await _cluster.SetAsync(writer, "new", key: key);
+            _cluster.OnOwnerClockRead = null;
+            await get;
+
+            (await _cluster.GetAsync('b', key)).ShouldBe("new", $"read at clock read {clockRead}");
+        }
+
+        interrupted.ShouldBeGreaterThan(1);
+    }
+
+    [Fact]
+    public async Task Get_WhoseReplyIsOvertakenByTheInvalidation_IsNotNearCached()
+    {
+        await _cluster.SetAsync('a', "old");
+        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
+        Task<string?> get = _cluster.GetAsync('b');
+
+        await _cluster.SetAsync('a', "new");
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBe(1, "the grant in flight counts as a lease holder");
+        answer.SetResult();
+
+        (await get).ShouldBe("old", "it began before the write");
+        (await _cluster.GetAsync('b')).ShouldBe("new");
+    }
+
+    [Fact]
+    public async Task Get_WhileAnotherGetOfItsKeyIsInFlight_IsSentSeparately()
+    {
+        // The first get has already read the value, which is overwritten before the second get starts.
+        await _cluster.SetAsync('a', "old");
+        TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
+        Task<string?> first = _cluster.GetAsync('b');
+        await _cluster.SetAsync('a', "new");
+
+        Task<string?> second = _cluster.GetAsync('b');
+        answer.SetResult();
+
+        (await first).ShouldBe("old");
+        (await second).ShouldBe("new");
+    }
+
+    [Fact]
+    public void Set_WithALeaseHolderThatIsSilent_WaitsUntilItsLeaseExpires() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync('a', "old");
+        await _cluster.NearCacheAsync('b');
+        _cluster.Set('b', InProcessLinkState.Silent);
+
+        Task set = _cluster.SetAsync('a', "new");
+        int answeredOld = 0;
+        int waited = 0;
+        while (!set.IsCompleted)
+        {
+            answeredOld = _cluster.IsNearCached('b') ? waited : answeredOld;
+            await _cluster.PassAsync(milliseconds: 1);
+            waited++;
+        }
+
+        answeredOld.ShouldBeInRange(900, waited - 1, "its near-cache entry expires before the write is applied");
+        waited.ShouldBeInRange(1000, 1400, "a lease, and a third for the answer");
+        _cluster['a'].Statistics.LeaseWaits.ShouldBe(1);
+        _cluster.Set('b', InProcessLinkState.Up);
+        (await _cluster.GetAsync('b')).ShouldBe("new");
+    });
+
+    [Fact]
+    public async Task Set_AfterItsLeaseHolderWasSilent_DoesNotWaitAgainForTenSeconds()
+    {
+        await _cluster.SetAsync('a', "old");
+        await _cluster.NearCacheAsync('b');
+        _cluster.Set('b', InProcessLinkState.Refused);
+        Task set = _cluster.SetAsync('a', "new");
+        set.IsCompleted.ShouldBeFalse();
+        _cluster.Advance(1010);
+        await set;
+        _cluster.Set('b', InProcessLinkState.Up);
+
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse();
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse("barred");
+        _cluster.Set('b', InProcessLinkState.Refused);
+        await _cluster.SetAsync('a', "newer");
+        _cluster.Set('b', InProcessLinkState.Up);
+        _cluster.Advance(10_000);
+
+        for (int i = 0; i < 4; i++)
+        {
+            (await _cluster.GetAsync('b')).ShouldBe("newer", "reads buy back what the writes cost");
+        }
+
+        (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue("no longer barred");
+    }
+
+    [Fact]
+    public async Task Set_ThatWaitedBeyondItsDeadline_FailsWithDeadlineExceededAndIsNotApplied()
+    {
+        await _cluster.SetAsync('a', "old");
+        await _cluster.NearCacheAsync('b');
+        _cluster.Set('b', InProcessLinkState.Refused);
+        ulong soon = HybridClock.Add(new HybridClock(_cluster.Time).Now, TimeSpan.FromMilliseconds(500));
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: soon);
+        PeerItem item = new(_cluster.Key, "late"u8.ToArray());
+        ValueTask<PeerReply> set = _cluster['a'].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [item]),
+            TestContext.Current.CancellationToken);
+
+        _cluster.Advance(1010);
+
+        (await set).Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
+        (await _cluster.GetAsync('a')).ShouldBe("old");
+    }
+
+    [Fact]
+    public async Task Key_WrittenMoreThanRead_IsNotNearCached()
+    {
+        await NearCacheEverywhereAsync();
+        for (int i = 0; i < 50; i++)
+        {
+            await _cluster.SetAsync('a', $"value {i}");
+            await _cluster.SetAsync('a', $"value {i} again");
+            (await _cluster.GetAsync('b')).ShouldBe($"value {i} again");
+        }
+
+        _cluster.Calls('b', PeerOperation.Invalidate).ShouldBeLessThanOrEqualTo(3);
+    }
+
+    [Fact]
+    public void Set_BehindACallThatHangs_WaitsForTheLeaseNoLongerThanAlone() => _cluster.Run(async () =>
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, 2).Select(i => _cluster.KeyOf($"behind{i}"))];
+        foreach (CacheKey key in keys)
+        {
+            await _cluster.SetAsync('a', "old", key: key);
+            await _cluster.NearCacheAsync('b', key);
+        }
+
+        var time = new MonotonicTime(_cluster.Time);
+        _cluster.HoldRequests(PeerOperation.Invalidate);
+        Task first = _cluster.SetAsync('a', "new", key: keys[0]);
+        await _cluster.PassAsync(200);
+        long began = time.Now;
+        await _cluster.SetAsync('a', "new", key: keys[1]);
+
+        (time.Now - began).ShouldBeLessThanOrEqualTo(1340);
+        await first;
+    });
+
+    [Fact]
+    public void Set_BehindACallThatIsSlow_CountsAThirdOfTheLeaseFromItsOwnArrival() => _cluster.Run(async () =>
+    {
+        // The first key is invalidated at the lease holder just in time. The lease holder then renews its lease and
+        // never replies for the second key.
+        CacheKey[] keys = [.. Enumerable.Range(0, 2).Select(i => _cluster.KeyOf($"behind{i}"))];
+        foreach (CacheKey key in keys)
+        {
+            await _cluster.SetAsync('a', "old", key: key);
+            await _cluster.NearCacheAsync('b', key);
+        }
+
+        int calls = 0;
+        _cluster.Transport.BeforeDelivery = (_, request) => request.Operation is not PeerOperation.Invalidate
+            ? ValueTask.CompletedTask
+            : new ValueTask(++calls == 1 ? _cluster.PassAsync(320) : new TaskCompletionSource().Task);
+        var time = new MonotonicTime(_cluster.Time);
+        Task first = _cluster.SetAsync('a', "new", key: keys[0]);
+        await _cluster.PassAsync(10);
+        await _cluster.SetAsync('a', "new", key: keys[1]);
+
+        time.Now.ShouldBeLessThanOrEqualTo(1340);
+        calls.ShouldBe(2);
+        await first;
+    });
+
+    private PeerRequest GetOf(CacheKey key) => new(
+        PeerOperation.Get,
+        PinyonNodeOptions.DefaultGroup,
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        {
+            LeaseHolder = "b",
+            RequestsLease = true,
+        },
+        [new PeerItem(key)]);
+
+    private async Task NearCacheEverywhereAsync()
+    {
+        var value = new CacheValue("old"u8.ToArray()) { Tags = ["tag"] };
+        await _cluster.On('a').SetAsync(_cluster.Key, value, TestContext.Current.CancellationToken);
+        await _cluster.NearCacheAsync('b');
+        await _cluster.NearCacheAsync('c');
+    }
+
+    private async Task ShouldReadEverywhereAsync(string? value)
+    {
+        foreach (char node in "abc")
+        {
+            (await _cluster.GetAsync(node)).ShouldBe(value, $"through {node}");
+        }
+    }
+}

@@ -1,0 +1,332 @@
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Operations.Inbound;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>Large values are read in place, and a reply copies only a bounded amount of small values.</summary>
+public sealed class LargeValueTests : IAsyncDisposable
+{
+    private const int Megabyte = 1 << 20;
+
+    /// <summary>The node's group has 64 MB, so about 7 MB may be read at once.</summary>
+    private const int Large = 5 * Megabyte;
+
+    private static readonly string[] Keys = ["one", "two"];
+
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    private readonly TestCluster _cluster = new() { TransportBudgetBytes = 4 * (8 << 20) };
+    private readonly PinyonNode _node;
+
+    public LargeValueTests() => _node = _cluster.Start("a", [TestCluster.MemberNamed("a")]);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private CacheGroup Group => _node.GetGroup(PinyonNodeOptions.DefaultGroup);
+
+    private MessageBudget Budget => _node.Budgets.RepliesSent;
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task OpenRead_LargeValue_IsReadInChunksAndNeverCopiedWhole()
+    {
+        byte[] value = await SetAsync("k", Large);
+        byte[] chunk = new byte[100_000];
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
+        await using Stream stream = entry.Stream.ShouldNotBeNull();
+        (entry.Length, entry.Value.Length).ShouldBe((Large, 0));
+        for (int at = 0, count; (count = await stream.ReadAsync(chunk, Token)) > 0; at += count)
+        {
+            chunk.AsSpan(0, count).SequenceEqual(value.AsSpan(at, count)).ShouldBeTrue();
+        }
+
+        stream.Position.ShouldBe(Large);
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
+    }
+
+    [Fact]
+    public async Task OpenRead_TaggedValue_OmitsItsPrefix()
+    {
+        byte[] value = RandomBytes(200_000);
+        await Group.SetAsync("k", new CacheValue(value) { Tags = ["one", "two"] }, Token);
+
+        (await ReadAsync((await Group.OpenAsync("k", Token)).ShouldNotBeNull())).ShouldBe(value);
+    }
+
+    [Fact]
+    public async Task OpenRead_ValueThatIsReplacedMeanwhile_StaysAsItWas()
+    {
+        byte[] value = await SetAsync("k", Large);
+        CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
+
+        await SetAsync("k", 100);
+        await Group.RemoveAsync("k", Token);
+
+        (await ReadAsync(entry)).ShouldBe(value);
+    }
+
+    [Fact]
+    public async Task OpenRead_SmallValue_IsInMemory()
+    {
+        byte[] value = await SetAsync("k", PeerResult.MaxInlineValueLength);
+
+        CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
+
+        entry.Stream.ShouldBeNull();
+        entry.Value.ToArray().ShouldBe(value);
+    }
+
+    [Fact]
+    public async Task Get_FirstValueIsLarge_IsTheOnlyOneOfItsReply()
+    {
+        await SetAsync("long", Large);
+        await SetAsync("short", 10);
+
+        using PeerReply reply = await SendAsync(Get("long", "short"));
+
+        reply.Results.Select(result => (result.Status, result.Length)).ShouldBe(
+            [(PeerStatus.Found, Large), (PeerStatus.NotSent, 0)]);
+    }
+
+    [Fact]
+    public async Task Get_FurtherValueIsLarge_IsLeftForTheNextReply()
+    {
+        await SetAsync("long", Large);
+        await SetAsync("short", 10);
+
+        using PeerReply reply = await SendAsync(Get("short", "long", "short"));
+
+        reply.Results.Select(result => result.Status).ShouldBe(
+            [PeerStatus.Found, PeerStatus.NotSent, PeerStatus.Found]);
+    }
+
+    [Fact]
+    public async Task OpenRead_AtThePinLimit_DoesNotWait()
+    {
+        byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
+
+        CacheEntry[] slow = await Task.WhenAll(
+            Keys.Select(async key => (await Group.OpenAsync(key, Token)).ShouldNotBeNull()));
+
+        for (int i = 0; i < Keys.Length; i++)
+        {
+            (await ReadAsync(slow[i])).AsSpan().SequenceEqual(values[i]).ShouldBeTrue();
+        }
+    }
+
+    [Fact]
+    public async Task OpenRead_ValueReplacedAfterItLostItsPin_Aborts()
+    {
+        foreach (string key in Keys) await SetAsync(key, Large);
+        CacheEntry slow = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+        await using Stream stream = slow.Stream.ShouldNotBeNull();
+        await stream.ReadExactlyAsync(new byte[100_000], Token);
+        CacheEntry other = (await Group.OpenAsync(Keys[1], Token)).ShouldNotBeNull();
+        await using Stream last = other.Stream.ShouldNotBeNull();
+        await stream.ReadExactlyAsync(new byte[100_000], Token);
+
+        foreach (string key in Keys) await SetAsync(key, 100);
+
+        await Should.ThrowAsync<IOException>(stream.ReadExactlyAsync(new byte[100_000], Token).AsTask());
+        await last.ReadExactlyAsync(new byte[Large], Token);
+    }
+
+    [Fact]
+    public async Task Get_ManySmallValues_FillAReplyAndCountUntilItIsSent()
+    {
+        await SetAsync("k", 60_000);
+
+        PeerReply reply = await SendAsync(Get([.. Enumerable.Repeat("k", 100)]));
+
+        int found = reply.Results.Count(result => result.Status is PeerStatus.Found);
+        found.ShouldBe((PeerReadHandler.MaxReplyBytes / 60_000) + 1);
+        Budget.Statistics.Bytes.ShouldBeInRange(PeerReadHandler.MaxReplyBytes, PeerReadHandler.MaxReplyBytes + 60_000);
+        reply.Dispose();
+        Budget.Statistics.Bytes.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task Get_NoBudgetForFurtherValues_SendsThoseBeforeThem()
+    {
+        await SetAsync("k", 60_000);
+        using BudgetReservation all = Budget.TryReserve(8 << 20).ShouldNotBeNull();
+        Task<PeerReply> asked = SendAsync(Get("k", "k", "k"));
+
+        _cluster.Time.Advance(Second);
+
+        (await asked).Results.Select(result => result.Status).ShouldBe(
+            [PeerStatus.Found, PeerStatus.Found, PeerStatus.NotSent]);
+    }
+
+    [Fact]
+    public async Task GetAndSet_LargeOldValue_IsReadInPlace()
+    {
+        byte[] value = await SetAsync("k", Large);
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        PeerReply reply = await SendAsync(Swap("k"));
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
+
+        using PeerReply whole = await reply.ReadToEndAsync(Token);
+
+        whole.Results.Single().Value.ToArray().ShouldBe(value);
+        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Length.ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task GetAndSet_AtThePinLimit_TakesThePinOfAnotherReader()
+    {
+        await SetAsync("one", Large);
+        byte[] old = await SetAsync("two", Large);
+        using PeerReply first = await SendAsync(Get("one"));
+
+        using PeerReply whole = await (await SendAsync(Swap("two"))).ReadToEndAsync(Token);
+
+        whole.Results.Single().Value.ToArray().ShouldBe(old);
+    }
+
+    [Fact]
+    public async Task GetAndSet_OldValueCannotBePinned_IsBusyAndChangesNothing()
+    {
+        await SetAsync("one", Large);
+        await SetAsync("two", Large);
+        using PeerReply first = await SendAsync(Swap("one"));
+
+        (await SendAsync(Swap("two"))).Results.Single().Status.ShouldBe(PeerStatus.Busy);
+
+        (await Group.GetAsync("two", Token)).ShouldNotBeNull().Length.ShouldBe(Large);
+    }
+
+    [Fact]
+    public async Task Set_LargeValueInChunks_IsReceivedDirectlyIntoTheStore()
+    {
+        byte[] value = RandomBytes(Large);
+        await SendAsync(Set("warm", new ChunkedValueStream(RandomBytes(Large), 60_000)));
+        PeerRequest request = Set("k", new ChunkedValueStream(value, 60_000));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        using PeerReply reply = await SendAsync(request);
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
+        reply.Results.Single().Status.ShouldBe(PeerStatus.Stored);
+        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Value.ToArray().ShouldBe(value);
+        await Group.RemoveByTagAsync("tag", Token);
+        (await Group.GetAsync("k", Token)).ShouldBeNull();
+    }
+
+    [Fact]
+    public async Task Set_ValueThatBreaksOff_ChangesNothingAndHoldsNothing()
+    {
+        await SetAsync("k", 10);
+
+        for (int i = 0; i < 3; i++)
+        {
+            ValueStream broken = new ChunkedValueStream(RandomBytes(Large), 60_000) { BreaksAt = Large / 2 };
+            await Should.ThrowAsync<IOException>(SendAsync(Set("k", broken)));
+        }
+
+        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Length.ShouldBe(10);
+    }
+
+    [Fact]
+    public async Task Set_AtTheReceiveLimit_WaitsForItsTurn()
+    {
+        var slow = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
+        Task<PeerReply> first = SendAsync(Set("one", slow));
+        Task<PeerReply> second = SendAsync(Set("two", new ChunkedValueStream(RandomBytes(Large), 60_000)));
+        Task<PeerReply> third = SendAsync(Set("three", new ChunkedValueStream(RandomBytes(Large), 60_000)));
+        (second.IsCompleted, third.IsCompleted).ShouldBe((false, false));
+
+        slow.Next.SetResult();
+
+        foreach (PeerReply reply in await Task.WhenAll(first, second, third))
+        {
+            reply.Results.Single().Status.ShouldBe(PeerStatus.Stored);
+        }
+    }
+
+    [Fact]
+    public async Task Set_NoTurnInTime_IsBusy()
+    {
+        var slow = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
+        Task<PeerReply> first = SendAsync(Set("one", slow));
+        Task<PeerReply> second = SendAsync(Set("two", new ChunkedValueStream(RandomBytes(Large), 60_000)));
+
+        _cluster.Time.Advance(Second);
+
+        (await second).Results.Single().Status.ShouldBe(PeerStatus.Busy);
+        slow.Next.SetResult();
+        await first;
+    }
+
+    [Fact]
+    public async Task Set_WhileASlowWriteHoldsTheSpace_PreemptsIt()
+    {
+        var silent = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
+        Task<PeerReply> first = SendAsync(Set("one", silent));
+        PeerRequest withLongTimeout = Set("two", new ChunkedValueStream(RandomBytes(Large), 60_000)) with
+        {
+            BudgetTimeout = 3 * Second,
+        };
+        Task<PeerReply> second = SendAsync(withLongTimeout);
+
+        _cluster.Time.Advance(1.5 * Second);
+
+        (await first).Results.Single().Status.ShouldBe(PeerStatus.Busy);
+        (await second).Results.Single().Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    private static PeerRequest Set(string key, ValueStream value) => Get(key) with
+    {
+        Operation = PeerOperation.Set,
+        Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
+        Items = [new PeerItem(new CacheKey(key)) { Stream = value, Tags = ["tag"u8.ToArray()] }],
+    };
+
+    private static byte[] RandomBytes(int length)
+    {
+        byte[] bytes = new byte[length];
+        new Random(length).NextBytes(bytes);
+        return bytes;
+    }
+
+    private static async Task<byte[]> ReadAsync(CacheEntry entry)
+    {
+        await using Stream stream = entry.Stream.ShouldNotBeNull();
+        byte[] bytes = new byte[entry.Length];
+        await stream.ReadExactlyAsync(bytes, Token);
+        return bytes;
+    }
+
+    private static PeerRequest Swap(string key)
+    {
+        PeerItem item = new PeerItem(new CacheKey(key)) with { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) };
+        return Get(key) with
+        {
+            Operation = PeerOperation.Update,
+            Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
+            Items = [item],
+        };
+    }
+
+    private static PeerRequest Get(params string[] keys) => new(
+        PeerOperation.Get,
+        PinyonNodeOptions.DefaultGroup,
+        new PeerHeader(0, 0, IsFinal: true, NotAfter: 0),
+        [.. keys.Select(key => new PeerItem(new CacheKey(key)))])
+    {
+        BudgetTimeout = Second,
+    };
+
+    private Task<PeerReply> SendAsync(PeerRequest request) => _node.Handler.HandleAsync(request, Token).AsTask();
+
+    private async Task<byte[]> SetAsync(string key, int length)
+    {
+        byte[] value = RandomBytes(length);
+        await Group.SetAsync(key, new CacheValue(value), Token);
+        return value;
+    }
+}

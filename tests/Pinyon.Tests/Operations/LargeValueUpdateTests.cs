@@ -1,0 +1,116 @@
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>
+/// Tests appends and range writes to large values, which happen inside the store without an outside copy.
+/// </summary>
+public sealed class LargeValueUpdateTests : IDisposable
+{
+    private const int Large = 1_000_000;
+
+    private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 64 << 20 });
+    private readonly TestEntries _entries;
+    private readonly Random _random = new(1);
+
+    public LargeValueUpdateTests()
+    {
+        var time = new FakeTimeProvider();
+        _entries = new TestEntries(_store, new HybridClock(time), new MonotonicTime(time));
+    }
+
+    public void Dispose() => _store.Dispose();
+
+    [Theory]
+    [InlineData(Large, Large, 10)]                 // append
+    [InlineData(Large, 0, 10)]
+    [InlineData(Large, 70_000, 200_000)]
+    [InlineData(Large, Large - 5, 10)]
+    [InlineData(Large, Large + 100_000, 10)]       // a gap, which gets zeros
+    [InlineData(100, 200_000, 1)] // the old value is small
+    [InlineData(0, 200_000, 1)]
+    [InlineData(65_530, 65_530, 7)] // the last byte makes the value large
+    public void SetRange_OfALargeValue_ChangesTheseBytesAlone(int length, int offset, int count)
+    {
+        foreach (string[] tags in (string[][])[[], ["tree"]])
+        {
+            byte[] old = RandomBytes(length);
+            byte[] bytes = RandomBytes(count);
+            byte[] expected = new byte[Math.Max(length, offset + count)];
+            old.CopyTo(expected, 0);
+            bytes.CopyTo(expected, offset);
+            SoilMemory(expected.Length);
+            _entries.Apply(PeerOperation.Delete, new PeerItem("k"));
+            if (length > 0) _entries.Apply(PeerOperation.Set, Item(old, tags));
+
+            PeerResult result = Change(PeerUpdateKind.SetRange, bytes, offset);
+
+            result.Status.ShouldBe(length > 0 ? PeerStatus.Found : PeerStatus.Stored);
+            result.Metadata!.Length.ShouldBe(expected.Length);
+            PeerResult now = _entries.Apply(PeerOperation.Get, new PeerItem("k"));
+            now.Version.ShouldBe(result.Version);
+            now.Value.Span.SequenceEqual(expected).ShouldBeTrue();
+            if (tags.Length == 0 || length == 0) continue;
+            _entries.Watermarks.RaiseTag("tree"u8, now.Version);
+            _entries.Apply(PeerOperation.Get, new PeerItem("k")).Status.ShouldBe(PeerStatus.NotFound);
+        }
+    }
+
+    [Fact]
+    public void Append_ToALargeValue_CopiesNothingOutOfTheStore()
+    {
+        _entries.Apply(PeerOperation.Set, Item(RandomBytes(Large)));
+        Change(PeerUpdateKind.Append, new byte[10]);
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        for (int i = 2; i < 7; i++)
+        {
+            Change(PeerUpdateKind.Append, new byte[10]).Metadata!.Length.ShouldBe(Large + (10 * i));
+        }
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(100_000);
+    }
+
+    [Fact]
+    public void Append_WithoutSpaceForTheOldAndTheNewValue_StillSucceeds()
+    {
+        using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 });
+        var time = new FakeTimeProvider();
+        var entries = new TestEntries(store, new HybridClock(time), new MonotonicTime(time));
+        byte[] old = RandomBytes(2_500_000);
+        entries.Apply(PeerOperation.Set, Item(old)).Status.ShouldBe(PeerStatus.Stored);
+
+        PeerResult result = entries.Apply(
+            PeerOperation.Update, Item([7]) with { Update = new PeerUpdate(PeerUpdateKind.Append) });
+
+        result.Status.ShouldBe(PeerStatus.Found);
+        entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.ToArray().ShouldBe([.. old, 7]);
+    }
+
+    private static PeerItem Item(byte[] value, params string[] tags) => new("k", value)
+    {
+        Tags = [.. tags.Select(tag => (ReadOnlyMemory<byte>)System.Text.Encoding.ASCII.GetBytes(tag))],
+    };
+
+    private PeerResult Change(PeerUpdateKind kind, byte[] bytes, long amount = 0) =>
+        _entries.Apply(PeerOperation.Update, Item(bytes) with { Update = new PeerUpdate(kind, amount) });
+
+    /// <summary>Fills the memory that the next value will use with nonzero bytes.</summary>
+    private void SoilMemory(int length)
+    {
+        byte[] dirt = new byte[length];
+        dirt.AsSpan().Fill(0xFF);
+        for (int i = 0; i < 4; i++) _entries.Apply(PeerOperation.Set, new PeerItem($"dirt-{i}", dirt));
+        for (int i = 0; i < 4; i++) _entries.Apply(PeerOperation.Delete, new PeerItem($"dirt-{i}"));
+    }
+
+    private byte[] RandomBytes(int length)
+    {
+        byte[] bytes = new byte[length];
+        _random.NextBytes(bytes);
+        return bytes;
+    }
+}

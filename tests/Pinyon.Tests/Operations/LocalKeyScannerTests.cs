@@ -1,0 +1,44 @@
+using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Routing;
+using Pinyon.Store;
+using Pinyon.Testing.InProcess;
+using Pinyon.Timing;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>Tests how many entries one step of a scan visits.</summary>
+public sealed class LocalKeyScannerTests : IDisposable
+{
+    private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 4 << 20 });
+
+    public void Dispose() => _store.Dispose();
+
+    [Fact]
+    public void Step_ThatMeetsExpiredEntries_DoesNotStartAnotherFullBatch()
+    {
+        const int Count = 2000;
+        var time = new ManualTimeProvider();
+        var monotonic = new MonotonicTime(time);
+        for (int i = 0; i < 10_000; i++)
+        {
+            long expiresAt = i % 10 == 0 ? monotonic.Now + 1 : 0;
+            _store.Write(
+                new CacheKey($"key-{i}").StoreKey, [], new WriteOptions(1, ExpiresAt: expiresAt), monotonic.Now);
+        }
+
+        time.Advance(TimeSpan.FromSeconds(1));
+        var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
+        var scan = new LocalKeyScanner(_store, reader, monotonic, hasNoLoader: true);
+        var table = new SlotTable(new([TestCluster.MemberNamed("a")]));
+        var states = new SlotStates(table, self: 0, SlotState.Serving);
+        var view = new ClusterView(TestCluster.MemberNamed("a"), table, [null], [], states);
+
+        PeerScanPage page = scan.ScanNextPage(view, new PeerScan(0, Count, CountOnly: true));
+
+        page.Count.ShouldBeInRange(Count, Count + 95);
+    }
+}

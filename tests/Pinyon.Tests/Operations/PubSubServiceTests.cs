@@ -1,0 +1,115 @@
+using System.Collections.Concurrent;
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Operations;
+
+public sealed class PubSubServiceTests : IAsyncDisposable
+{
+    private static readonly Member[] Members =
+        [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), new("guest", "guest.test:7946", 0)];
+
+    private readonly TestCluster _cluster = new() { Groups = [new GroupOptions { Name = "any" }] };
+    private readonly ConcurrentBag<string> _heard = [];
+
+    public PubSubServiceTests() => Array.ForEach(Members, member => _cluster.Start(member.Name, Members));
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("guest")]
+    public async Task Publish_ByAnyMember_IsHandledOnceByEachSubscriber(string publisher)
+    {
+        Array.ForEach(Members, member => Listen(member.Name));
+
+        await _cluster[publisher].Channels.PublishAsync("news", new byte[] { 7 }, Token);
+
+        _heard.Order().ShouldBe(["a 07", "b 07", "guest 07"]);
+    }
+
+    [Fact]
+    public async Task Publish_WithoutSubscribersOfItsChannel_Succeeds()
+    {
+        Listen("b").Dispose();
+        Listen("guest", "weather");
+
+        await PublishAsync();
+
+        _heard.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Publish_WhileAMemberIsSilent_NamesItAndReachesTheOthers()
+    {
+        var heard = new TaskCompletionSource();
+        _cluster["guest"].Channels.Subscribe("news", _ => Task.FromResult(heard.TrySetResult()));
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Silent);
+
+        Task publish = PublishAsync();
+        await heard.Task;
+        _cluster.Time.Advance(_cluster.RequestTimeout);
+
+        (await Should.ThrowAsync<CacheException>(publish)).Message.ShouldStartWith("The operation failed on b");
+    }
+
+    [Fact]
+    public async Task Publish_ToAProcessThatIsGone_SucceedsAndReachesItsSuccessorAtOnce()
+    {
+        Listen("b");
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Refused);
+        await PublishAsync();
+        _heard.ShouldBeEmpty();
+
+        _cluster.Transport.SetLink(Members[1], InProcessLinkState.Up);
+        await PublishAsync();
+
+        _heard.ShouldBe(["b 00"]);
+    }
+
+    [Fact]
+    public async Task Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone()
+    {
+        var done = new TaskCompletionSource();
+        using var begun = new SemaphoreSlim(0);
+        _cluster["b"].Channels.Subscribe("news", _ =>
+        {
+            begun.Release();
+            return done.Task;
+        });
+        Task[] waiting = [.. Enumerable.Range(0, PubSubService.MaxConcurrentMessages).Select(_ => PublishAsync())];
+        for (int i = 0; i < waiting.Length; i++) await begun.WaitAsync(Token);
+
+        (await Should.ThrowAsync<CacheException>(PublishAsync())).Failure.ShouldBe(CacheFailure.Busy);
+
+        waiting.ShouldAllBe(publish => !publish.IsCompleted);
+        done.SetResult();
+        await Task.WhenAll(waiting);
+        await PublishAsync();
+    }
+
+    [Fact]
+    public async Task Message_ThatIsTooLong_IsRejectedOnBothSides()
+    {
+        Listen("b");
+
+        var fault = await Should.ThrowAsync<CacheException>(PublishAsync(PubSubService.MaxMessageBytes));
+        PeerResult answer = await _cluster["b"].Channels.ReceiveAsync(
+            new PeerItem("news", new byte[PubSubService.MaxMessageBytes]));
+
+        (fault.Failure, answer.Status).ShouldBe((CacheFailure.TooLarge, PeerStatus.TooLarge));
+        _heard.ShouldBeEmpty();
+    }
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    private Task PublishAsync(int length = 1) => _cluster["a"].Channels.PublishAsync("news", new byte[length], Token);
+
+    private IDisposable Listen(string member, string channel = "news") =>
+        _cluster[member].Channels.Subscribe(channel, async message =>
+        {
+            await Task.Yield();
+            _heard.Add($"{member} {Convert.ToHexString(message.Span)}");
+        });
+}

@@ -1,0 +1,195 @@
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>
+/// Members with different lists still serve every request in at most two calls, and never forward a request.
+/// </summary>
+public sealed class RingMismatchTests : IAsyncDisposable
+{
+    private readonly TestCluster _cluster = new();
+
+    public RingMismatchTests()
+    {
+        // Each member gives the other the larger weight, and each knows a third member that the other does not know.
+        _cluster.Start("a", [Of("a", 1), Of("b", 4), Of("x", 1)]);
+        _cluster.Start("b", [Of("a", 4), Of("b", 1), Of("y", 1)]);
+    }
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task Request_WhereEachConsidersTheOtherTheOwner_CompletesAfterTwoCalls()
+    {
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "a");
+
+        await On("a").SetAsync(key, Value, Cancellation);
+
+        // b redirected to a, and a served the final request itself.
+        Calls("b").ShouldBe(1);
+        Calls("a").ShouldBe(0);
+        On("a").Statistics.Store.Entries.ShouldBe(1);
+        On("b").Statistics.Store.Entries.ShouldBe(0);
+        (await On("a").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
+        _cluster["b"].Statistics.Redirects.ShouldBe(2);
+    }
+
+    [Fact]
+    public async Task Request_RedirectedToAThirdMember_IsSentThereOnceAsFinal()
+    {
+        // d calls c, which redirects to b, which considers another node the owner.
+        _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
+        _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
+        CacheKey key = Enumerable.Range(0, 100_000).Select(i => new CacheKey($"k{i}")).First(key =>
+            _cluster["d"].GetOwner(key).Name == "c" && _cluster["c"].GetOwner(key).Name == "b"
+            && _cluster["b"].GetOwner(key).Name != "b");
+        List<bool> finals = [];
+        _cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            finals.Add(request.Header.IsFinal);
+            return ValueTask.CompletedTask;
+        };
+
+        await On("d").SetAsync(key, Value, Cancellation);
+
+        finals.ShouldBe([false, true]);
+        On("b").Statistics.Store.Entries.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Request_RedirectedToAnUnknownMember_ReachesIt()
+    {
+        // a considers b the owner of the key, and b considers y the owner. a does not know y.
+        _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
+
+        await On("a").SetAsync(key, Value, Cancellation);
+
+        On("y").Statistics.Store.Entries.ShouldBe(1);
+        (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
+    }
+
+    [Fact]
+    public async Task Request_RedirectedToAMemberWhoseClockIsAhead_IsRetriedThereAsFinal()
+    {
+        var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
+        ahead.Advance(TimeSpan.FromSeconds(30));
+        _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
+        _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
+        _cluster.Start("e", [Of("c", 1), Of("e", 4)], ahead);
+        _cluster.Transport.Listen(TestCluster.MemberNamed("b"), _cluster["e"].Handler);
+        CacheKey key = TestCluster.KeysOf(_cluster["d"], "c").First(key => _cluster["c"].GetOwner(key).Name == "b"
+            && _cluster["e"].GetOwner(key).Name == "c");
+        List<bool> finals = [];
+        _cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            finals.Add(request.Header.IsFinal);
+            return ValueTask.CompletedTask;
+        };
+
+        await On("d").SetAsync(key, Value, Cancellation);
+
+        finals.ShouldBe([false, true, true]);
+        On("e").Statistics.Store.Entries.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Request_SentTwice_HasOneDeadlineForBoth()
+    {
+        // The first reply takes two of the three seconds, so the second call carries a deadline of one second.
+        _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
+        List<ulong> limits = [];
+        _cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            limits.Add(request.Header.NotAfter >> 16);
+            _cluster.Time.Advance(TimeSpan.FromSeconds(limits.Count == 1 ? 2 : 0));
+            return ValueTask.CompletedTask;
+        };
+
+        await On("a").TrySetAsync(key, Value, WriteCondition.IfAbsent, Cancellation);
+
+        limits.Count.ShouldBe(2);
+        limits[1].ShouldBeInRange(limits[0] - 1, limits[0]);
+    }
+
+    [Fact]
+    public async Task Request_WhoseSecondCallIsSilent_TimesOutAtTheOriginalDeadline()
+    {
+        _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
+        var second = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _cluster.Transport.BeforeDelivery = (member, _) =>
+        {
+            if (member.Name == "b")
+            {
+                _cluster.Time.Advance(TimeSpan.FromSeconds(2));
+                return ValueTask.CompletedTask;
+            }
+
+            second.SetResult();
+            return new ValueTask(new TaskCompletionSource().Task);
+        };
+        Task<CacheEntry?> asked = On("a").GetIfPresentAsync(key, Cancellation).AsTask();
+        await second.Task.WaitAsync(Cancellation);
+
+        _cluster.Time.Advance(TimeSpan.FromSeconds(1.1));
+
+        (await Should.ThrowAsync<CacheException>(asked.WaitAsync(TimeSpan.FromSeconds(20), Cancellation)))
+            .Failure.ShouldBe(CacheFailure.TimedOut);
+    }
+
+    [Fact]
+    public async Task Request_FromAMemberWithAnotherRing_IsCounted()
+    {
+        await On("a").GetIfPresentAsync(TestCluster.KeysOf(_cluster["a"], "b").First(), Cancellation);
+
+        _cluster["b"].Statistics.RingMismatches.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Batch_PartlyRedirected_ReturnsAllResults()
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, 300).Select(i => new CacheKey($"key-{i}"))
+            .Where(key => _cluster["a"].GetOwner(key).Name != "x" && _cluster["b"].GetOwner(key).Name != "y")];
+
+        KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Value))];
+        (await On("a").SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
+        IReadOnlyList<BatchGetResult> found = await On("a").GetManyAsync(keys, Cancellation);
+
+        found.ShouldAllBe(result => result.Entry != null);
+        _cluster["b"].Statistics.Redirects.ShouldBeGreaterThan(0);
+        Calls("b").ShouldBe(2);
+    }
+
+    [Fact]
+    public async Task Receiver_ThatDoesNotOwnTheSlot_TouchesNothing()
+    {
+        CacheKey key = TestCluster.KeysOf(_cluster["b"], "a").First();
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var request = new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem(key, "v"u8.ToArray())]);
+
+        PeerReply reply = await _cluster["b"].Handler.HandleAsync(request, Cancellation);
+
+        reply.Results[0].ShouldBe(new PeerResult(PeerStatus.Moved, Owner: Of("a", 4)));
+        reply.RingChecksum.ShouldBe(_cluster["b"].RingChecksum);
+        reply.RingChecksum.ShouldNotBe(_cluster["a"].RingChecksum);
+        On("b").Statistics.Store.Writes.ShouldBe(0);
+
+        PeerRequest final = request with { Header = header with { IsFinal = true } };
+        reply = await _cluster["b"].Handler.HandleAsync(final, Cancellation);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    private static CacheValue Value => new("nut"u8.ToArray());
+
+    private static Member Of(string name, int weight) =>
+        new(name, TestCluster.MemberNamed(name).Address.ToString(), weight);
+
+    private CacheGroup On(string node) => _cluster[node].GetGroup("default");
+
+    private int Calls(string node) => _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(node));
+}

@@ -1,0 +1,133 @@
+using System.Text;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Replication;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Tests.Replication;
+
+/// <summary>Tests how a replica merges the writes that it receives.</summary>
+public sealed class ReplicaStoreTests : IDisposable
+{
+    private const int Largest = 100;
+
+    private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 1 << 20, MaxValueBytes = Largest });
+    private readonly FakeTimeProvider _time = new();
+    private readonly HybridClock _clock;
+    private readonly ReplicaStore _entries;
+    private readonly EntryReader _reader;
+
+    public ReplicaStoreTests()
+    {
+        var time = new MonotonicTime(_time);
+        var watermarks = new InvalidationWatermarks(bytes: 1 << 16);
+        _clock = new HybridClock(_time);
+        _reader = new EntryReader(_store, watermarks, time);
+        _entries = new ReplicaStore(
+            _reader, new LargeValueReader(_reader, _time), new EntryWriter(_store, time), watermarks, _clock, time);
+    }
+
+    public void Dispose() => _store.Dispose();
+
+    [Fact]
+    public void Receive_TheSameTwice_IsStoredTwice()
+    {
+        Receive(7, "nut").Status.ShouldBe(PeerStatus.Stored);
+        Receive(7, "nut").Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Receive_LowerVersion_ReturnsTheHigherOne()
+    {
+        Receive(7, "nut");
+
+        PeerResult lower = Receive(6, "cone");
+        PeerResult removed = Receive(6, null);
+
+        (lower.Status, lower.Version).ShouldBe((PeerStatus.ConditionFailed, 7UL));
+        (removed.Status, removed.Version).ShouldBe((PeerStatus.ConditionFailed, 7UL));
+        Value.ShouldBe("nut");
+    }
+
+    [Theory]
+    [InlineData("nut", "oak", "oak")]
+    [InlineData("oak", "nut", "oak")]
+    [InlineData("nut", null, null)]
+    [InlineData(null, "nut", null)]
+    [InlineData("nut", "nuts", "nuts")]
+    public void Receive_EqualVersions_LetsRemovalsAndGreaterBytesWin(string? first, string? second, string? winner)
+    {
+        Receive(7, first);
+        PeerResult taken = Receive(7, second);
+
+        Value.ShouldBe(winner);
+        bool isRefused = first is null;
+        taken.Status.ShouldBe(isRefused ? PeerStatus.ConditionFailed : PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Receive_ValueTooLargeForTheStore_DropsTheReplacedEntry()
+    {
+        Receive(7, "nut");
+
+        Receive(8, new string('x', Largest + 1)).Status.ShouldBe(PeerStatus.TooLarge);
+
+        Value.ShouldBeNull();
+    }
+
+    [Fact]
+    public void Receive_ZeroLengthValue_IsStillAValue()
+    {
+        Receive(7, "");
+
+        Value.ShouldBe("");
+    }
+
+    [Theory]
+    [InlineData("nut")]
+    [InlineData(null)]
+    public void Receive_VersionMoreThanADayAhead_IsRejectedAndStoresNothing(string? value)
+    {
+        Receive(7, "here");
+
+        foreach (ulong version in (ulong[])[ulong.MaxValue, ulong.MaxValue - 1, AfterDays(1.001)])
+        {
+            PeerResult taken = Receive(version, value);
+            (taken.Status, taken.Version).ShouldBe((PeerStatus.DeadlineExceeded, _clock.Now));
+        }
+
+        Value.ShouldBe("here");
+        Receive(AfterDays(0.999), value).Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Receive_RemovalWithAnUnlimitedLifetime_LeavesATombstoneForTenMinutes()
+    {
+        var item = new PeerItem("k", TimeToLive: long.MaxValue) { State = new PeerEntryState(7) { IsRemoved = true } };
+        _entries.Apply(item, notAfter: ulong.MaxValue, received: null, out _);
+        Receive(6, "older").Status.ShouldBe(PeerStatus.ConditionFailed);
+
+        _time.Advance(TimeSpan.FromMinutes(10));
+
+        Receive(6, "older").Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    private ulong AfterDays(double days) => HybridClock.Add(_clock.Now, TimeSpan.FromDays(days));
+
+    private string? Value => _reader.Lookup("k") is { State: EntryState.Found } look
+        ? Encoding.ASCII.GetString(look.Value.Span)
+        : null;
+
+    private PeerResult Receive(ulong version, string? value)
+    {
+        var item = new PeerItem(
+            "k", Encoding.ASCII.GetBytes(value ?? ""), TimeToLive: value is null ? 1000 : 0)
+        {
+            State = new PeerEntryState(version) { IsRemoved = value is null },
+        };
+        return _entries.Apply(item, notAfter: ulong.MaxValue, received: null, out _);
+    }
+}
